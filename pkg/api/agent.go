@@ -15,7 +15,7 @@ const ScopeAgent = "agent"
 // ScopeTurn marks the credential of a turn. It adds edits and conversations to what a turn may publish.
 const ScopeTurn = "turn"
 
-// IsRunner reports whether g is that of a runner credential.
+// IsRunner reports whether g belongs to a runner credential.
 func (g *Grant) IsRunner() bool { return g != nil && slices.Contains(g.Scopes, ScopeAgent) }
 
 // IsTurn reports whether g belongs to a turn's credential. Such a grant always limits channels.
@@ -33,15 +33,16 @@ var (
 	UpdateAgent = define[AgentUpdate, Agent](Route{
 		Pattern: "PUT /api/agents/{agent}", Service: Ingest, Caller: Member, MaxBody: 96 << 10,
 	})
-	// ReplaceAgentToken revokes an agent's runner credential and returns a new one. Only its owner may.
+	// ReplaceAgentToken revokes an agent's runner credential and returns a new credential. Only the
+	// agent's owner may call it.
 	ReplaceAgentToken = define[AgentRef, Agent](Route{
 		Pattern: "POST /api/agents/{agent}/token", Service: Ingest, Caller: Member,
 	})
-	// RevokeAgent ends an agent for good. Its owner and moderators may.
+	// RevokeAgent revokes an agent permanently. The agent's owner and moderators may call it.
 	RevokeAgent = define[AgentRef, Empty](Route{Pattern: "DELETE /api/agents/{agent}", Service: Ingest, Caller: Member})
 )
 
-// AgentSettings are what an agent's owner can change.
+// AgentSettings are the settings that an agent's owner can change.
 type AgentSettings struct {
 	Name string `json:"name"`
 	// Anyone lets every member who is not a guest prompt the agent.
@@ -92,7 +93,7 @@ func (r *AgentRequest) Validate() error {
 	return r.AgentSettings.Validate()
 }
 
-// AgentUpdate has an agent's new settings.
+// AgentUpdate contains an agent's new settings.
 type AgentUpdate struct {
 	Agent nostr.PubKey `json:"-" path:"agent"`
 	AgentSettings
@@ -105,7 +106,7 @@ type AgentRef struct {
 
 // AgentQuery selects hosted agents.
 type AgentQuery struct {
-	// All lists the whole community's. It requires a moderator.
+	// All lists all agents of the community. It requires a moderator.
 	All bool `json:"-" query:"all"`
 }
 
@@ -116,11 +117,11 @@ const (
 	AgentWorking = "working"
 	// AgentWaiting means that each of the agent's running turns waits for an approval.
 	AgentWaiting = "waiting"
-	// AgentFailed means that the agent is idle, and that its latest turn ended with an error.
+	// AgentFailed means that the agent is idle, and that its latest turn failed.
 	AgentFailed = "failed"
 )
 
-// AgentHost is what a harness reports about itself. The relay cannot verify it.
+// AgentHost is a harness's description of itself. The relay cannot verify it.
 type AgentHost struct {
 	// Program names the program that works on the turns, and its version, such as "codex 2.13.0".
 	Program string `json:"program,omitempty"`
@@ -156,9 +157,10 @@ type Agent struct {
 	Host AgentHost `json:"host"`
 	// Channels are the IDs of the agent's channels that the caller can see.
 	Channels []string `json:"channels"`
-	// Fingerprints has 32 hex digits for each of Channels, in the same order. Unlike a channel's name and ID, its
-	// fingerprint never passes to another channel, so a harness grants repositories by it. The last 16 digits change
-	// when the channel widens: it becomes open or stops requiring an invitation, or it is open and its community opens.
+	// Fingerprints contains 32 hex digits for each of Channels, in the same order. Unlike a channel's
+	// name and ID, its fingerprint never passes to another channel, so a harness grants repositories
+	// by it. The last 16 digits change when the channel becomes more visible: it becomes open or stops
+	// requiring an invitation, or it is open and its community opens.
 	Fingerprints []string `json:"fingerprints,omitempty"`
 	// Waiting is the number of turns that have not started.
 	Waiting int `json:"waiting"`

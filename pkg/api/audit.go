@@ -100,6 +100,6 @@ type ProofQuery struct {
 
 // AuditProof is an inclusion or consistency proof.
 type AuditProof struct {
-	// Hashes have 32 bytes each.
+	// Hashes are 32 bytes long each.
 	Hashes [][]byte `json:"hashes"`
 }

@@ -22,7 +22,7 @@ type Request struct {
 // ContentType returns the media type of the body.
 func (r Request) ContentType() string { return cmp.Or(r.Route.Consumes, "application/json") }
 
-// Client sends requests on behalf of one caller. sdk.Client is the usual one.
+// Client sends requests on behalf of one caller. sdk.Client is the usual implementation.
 type Client interface {
 	// Send decodes a successful response into result.
 	Send(ctx context.Context, request Request, result any) error

@@ -2,9 +2,10 @@ package api
 
 import "time"
 
-// ApplyDeclaration makes communities match a declaration, and creates those that are missing. What it declares
-// cannot be changed in any other way. It replaces the relay's previous declaration: what only that one had
-// keeps its value, and can be changed again. Applying the same declaration twice changes nothing.
+// ApplyDeclaration makes communities match a declaration, and creates those that are missing. A
+// declared setting cannot be changed in any other way. The declaration replaces the relay's
+// previous declaration: a setting that is no longer declared keeps its value, and can be changed
+// again. Applying the same declaration twice changes nothing.
 var ApplyDeclaration = define[Declaration, AppliedDeclaration](Route{
 	Pattern: "PUT /operator/communities/declaration", Service: Ingest, Caller: Operator,
 	MaxBody: maxDeclarationBody, Timeout: time.Minute,
@@ -38,7 +39,8 @@ type DeclaredCommunity struct {
 	SignIn *Provider `json:"sign_in,omitempty"`
 }
 
-// AppliedDeclaration has the declared communities in order, and then those that are no longer declared.
+// AppliedDeclaration lists the declared communities in order, and then the communities that are no
+// longer declared.
 type AppliedDeclaration struct {
 	Communities []AppliedCommunity `json:"communities"`
 }

@@ -1,9 +1,9 @@
 package api
 
 // Operations on delegations. A delegation is something that a session has made, such as a webhook
-// or an invite, and that still gives access after the session has ended (ADR 105). Revoking the
-// session ends its tokens, assistants and agents, and suspends its other delegations. Signing out
-// and expiry change nothing.
+// or an invite, and that still gives access after the session is gone (ADR 105). Revoking the
+// session revokes its tokens, assistants and agents, and suspends its other delegations. Signing
+// out and expiry change nothing.
 var (
 	// ListDelegations lists what the caller's sessions have made, the suspended delegations first.
 	ListDelegations = define[Empty, DelegationList](Route{

@@ -13,12 +13,12 @@ var (
 	// ListChannels lists the channels and conversations that the caller can see, by name. Names that start
 	// with q come first.
 	ListChannels = define[ChannelQuery, ChannelPage](directoryRoute("GET /api/channels"))
-	// ListChannelMembers lists a channel's owners, admins and other members, each in order of joining. With
-	// q, it lists them by name. A hidden channel gets 404, as a missing one does.
+	// ListChannelMembers lists a channel's owners, admins and other members, each in order of joining.
+	// With q, it lists them by name. A hidden channel gets 404, as a missing channel does.
 	ListChannelMembers = define[ChannelMemberQuery, UserPage](directoryRoute("GET /api/channels/{channel}/members"))
 	// ListMembers is like ListChannelMembers for the community. A guest finds only themselves.
 	ListMembers = define[UserQuery, UserPage](directoryRoute("GET /api/members"))
-	// FindUsers lists everybody who has access and a name, including agents, by name. A guest finds
+	// FindUsers lists all users who have access and a name, including agents, by name. A guest finds
 	// only the users who share a channel with them.
 	FindUsers = define[Paging, UserPage](directoryRoute("GET /api/users"))
 )
@@ -123,7 +123,7 @@ type Channel struct {
 	TTL int `json:"ttl,omitempty"`
 	// Role is the caller's role in the channel. It is absent for a non-member.
 	Role string `json:"role,omitempty"`
-	// MemberCount includes imported authors whom nobody has claimed.
+	// MemberCount includes unclaimed imported authors.
 	MemberCount int `json:"member_count"`
 	// Participants is set only for conversations.
 	Participants []nostr.PubKey `json:"participants,omitempty"`
@@ -132,7 +132,7 @@ type Channel struct {
 // ChannelPage is a page of channels.
 type ChannelPage struct {
 	Channels []Channel `json:"channels"`
-	// Next is the cursor of the next page. It is absent on the last one.
+	// Next is the cursor of the next page. It is absent on the last page.
 	Next string `json:"next,omitempty"`
 }
 
@@ -151,6 +151,6 @@ type UserPage struct {
 	Users []User `json:"users"`
 	// Total is the community's number of members. Only the first page of an unfiltered ListMembers has it.
 	Total int `json:"total,omitempty"`
-	// Next is the cursor of the next page. It is absent on the last one.
+	// Next is the cursor of the next page. It is absent on the last page.
 	Next string `json:"next,omitempty"`
 }

@@ -66,7 +66,7 @@ type Count struct {
 
 // SearchRequest selects a page of matches.
 type SearchRequest struct {
-	// Query has the syntax that search.md describes.
+	// Query uses the syntax that search.md describes.
 	Query string `json:"query"`
 	// Prefix treats the last word as a prefix.
 	Prefix bool `json:"prefix,omitempty"`
@@ -105,7 +105,7 @@ type Fragment struct {
 
 // IDPrefix is the start of an event ID.
 type IDPrefix struct {
-	// Prefix has at least 8 lowercase hex digits.
+	// Prefix consists of at least 8 lowercase hex digits.
 	Prefix string `json:"-" path:"prefix"`
 }
 

@@ -26,8 +26,8 @@ var (
 		MaxBody: 64 << 10, ReadOnly: true,
 	})
 
-	// ExportHold returns a page of a community's events in commit order, including private ones and those
-	// that a legal hold has kept. Each call is audited.
+	// ExportHold returns a page of a community's events in commit order, including private events and
+	// the events that a legal hold has kept. Each call is audited.
 	ExportHold = operate[HoldQuery, HoldPage]("GET /operator/communities/hold")
 )
 
@@ -71,7 +71,7 @@ const MaxNameLookup = 500
 
 // NameLookup selects users.
 type NameLookup struct {
-	// PubKeys has at most 500 elements.
+	// PubKeys contains at most 500 keys.
 	PubKeys []nostr.PubKey `json:"pubkeys"`
 }
 
@@ -88,7 +88,7 @@ type NameList struct {
 	Names []Name `json:"names"`
 }
 
-// Name is what to call a key.
+// Name is the display name of a key.
 type Name struct {
 	PubKey nostr.PubKey `json:"pubkey"`
 	// Name is one line of at most 80 characters.
@@ -123,7 +123,7 @@ type HoldQuery struct {
 // HoldPage holds up to 1,000 records, or about 2 MiB.
 type HoldPage struct {
 	Records []HoldRecord `json:"records"`
-	// Next continues the export. An empty page is the last one.
+	// Next continues the export. An empty page marks the end of the export.
 	Next int64 `json:"next"`
 }
 

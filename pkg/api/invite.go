@@ -106,7 +106,7 @@ type NewInvite struct {
 
 // Invite is an invite that can still be claimed.
 type Invite struct {
-	// ID has 16 hex digits, and also identifies the invite in the audit log.
+	// ID consists of 16 hex digits, and also identifies the invite in the audit log.
 	ID string `json:"id"`
 	// Role is member or guest.
 	Role      string       `json:"role"`
@@ -168,7 +168,7 @@ type JoinPolicyResponse struct {
 
 // PolicyAcceptance is a user's consent to a version of the join policy.
 type PolicyAcceptance struct {
-	// Code is the invite's.
+	// Code is the invite's code.
 	Code         string `json:"code"`
 	Version      string `json:"policy_version"`
 	AgeConfirmed bool   `json:"age_confirmed,omitempty"`

@@ -75,7 +75,8 @@ type DeviceRef struct {
 	ID string `json:"-" path:"id"`
 }
 
-// PushSubscription registers a device. Endpoint and Keys are those of the Push API's PushSubscription.
+// PushSubscription registers a device. Endpoint and Keys match the fields of the Push API's
+// PushSubscription.
 type PushSubscription struct {
 	Name     string `json:"name"`
 	Endpoint string `json:"endpoint"`
@@ -86,7 +87,7 @@ type PushSubscription struct {
 type Keys struct {
 	// P256dh is an uncompressed P-256 point.
 	P256dh string `json:"p256dh"`
-	// Auth has 16 bytes.
+	// Auth is 16 bytes long.
 	Auth string `json:"auth"`
 }
 

@@ -31,7 +31,7 @@ var (
 	GiveConsent = define[Consent, ConsentResult](Route{
 		Pattern: "POST /api/consents", Service: Ingest, Caller: Member, MaxBody: 2 * MaxOAuthBody,
 	})
-	// RevokeGrant ends the grant of the access or refresh token in the form's "token" (RFC 7009).
+	// RevokeGrant revokes the grant of the access or refresh token in the form's "token" (RFC 7009).
 	RevokeGrant = defineRaw[Stream, Empty](Route{
 		Pattern: "POST /oauth/revoke", Service: Ingest, Caller: Anyone, MaxBody: MaxOAuthBody,
 		Consumes: "application/x-www-form-urlencoded",
@@ -77,7 +77,7 @@ type OAuthMetadata struct {
 	SendsIssuer bool `json:"authorization_response_iss_parameter_supported"`
 }
 
-// OAuthClient is what a client says about itself. Other fields of RFC 7591 are ignored.
+// OAuthClient is a client's registration metadata. Other fields of RFC 7591 are ignored.
 type OAuthClient struct {
 	Name string `json:"client_name,omitempty"`
 	// RedirectURIs use https, http on a loopback address, or an app's own scheme (RFC 8252).

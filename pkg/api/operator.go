@@ -50,7 +50,8 @@ var (
 	PutCommunityMember = operate[MemberRequest, Empty]("POST /operator/communities/members")
 	// RemoveCommunityMember removes a key from a community and its channels.
 	RemoveCommunityMember = operate[MemberRef, Removal]("DELETE /operator/communities/members")
-	// InviteOwner creates a single-use invite for the owner role, and revokes the previous one.
+	// InviteOwner creates a single-use invite for the owner role, and revokes the previous owner
+	// invite.
 	InviteOwner = operate[CommunityRef, OwnerInvite]("POST /operator/communities/owner-invite")
 
 	// GetCommunitySettings returns a community's settings.
@@ -141,7 +142,7 @@ const MaxMemberCount = 100_000
 // Community is an entry in the list of all communities.
 type Community struct {
 	CommunityID string `json:"community_id"`
-	// Hosts has the primary hostname, and then the aliases in alphabetical order.
+	// Hosts lists the primary hostname, and then the aliases in alphabetical order.
 	Hosts      []string   `json:"hosts,omitempty"`
 	Name       string     `json:"name"`
 	Access     Access     `json:"access"`
@@ -359,7 +360,7 @@ type RetentionChange struct {
 // Retention holds periods in days. 0 means forever.
 type Retention struct {
 	Days int32 `json:"days"`
-	// Channels has the channels with their own period, by ID.
+	// Channels lists the channels with their own retention period, by ID.
 	Channels map[string]int32 `json:"channels"`
 	// Expired is set only in a preview.
 	Expired *Expired `json:"expired,omitempty"`

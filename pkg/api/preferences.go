@@ -43,7 +43,7 @@ const (
 
 // Preferences holds a user's choices for all of their devices and their email.
 type Preferences struct {
-	// Channels has the levels that are not Default, by channel ID.
+	// Channels contains the notification levels that are not Default, by channel ID.
 	Channels map[string]NotificationLevel `json:"channels"`
 	// Keywords are in lowercase. They match whole words in the channels that the user has joined.
 	Keywords   []string   `json:"keywords"`

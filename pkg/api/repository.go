@@ -144,7 +144,7 @@ type Contents struct {
 // Its texts show each invisible character as its code point, such as ⟨U+202E⟩.
 type Commit struct {
 	ID string `json:"id"`
-	// Parents has up to 16 IDs.
+	// Parents lists up to 16 commit IDs.
 	Parents []string `json:"parents"`
 	// Author and Email are cut to 256 bytes.
 	Author string `json:"author"`
@@ -203,8 +203,8 @@ type Diff struct {
 	// Base is the ID of the commit that the change applies to. It is empty if Head has no parent.
 	Base string `json:"base"`
 	Head Commit `json:"head"`
-	// Diverged is set if each of Base and Head has commits that the other lacks. The new versions of the files
-	// are then those of the merge, and can differ from Head's.
+	// Diverged is set if each of Base and Head has commits that the other lacks. The new versions of
+	// the files then come from the merge, and can differ from the versions in Head.
 	Diverged bool `json:"diverged,omitempty"`
 	// Review identifies Head and the whole change, for MergeBranch. It is set if the query has a Base and no
 	// Paths, and there is no Conflict.
@@ -231,8 +231,8 @@ type FileDiff struct {
 	// Warnings are short phrases, such as "Now executable", for what a reader of Patch could miss: modes, links,
 	// submodules, invisible or look-alike characters, a guessed encoding, and a patch that is not shown.
 	Warnings []string `json:"warnings,omitempty"`
-	// OldMode and NewMode are Git's file modes, such as 100644. OldMode is empty for an added file, and
-	// NewMode for a deleted one.
+	// OldMode and NewMode are Git's file modes, such as 100644. OldMode is empty for an added file,
+	// and NewMode for a deleted file.
 	OldMode string `json:"old_mode,omitempty"`
 	NewMode string `json:"new_mode,omitempty"`
 	// Patch holds the hunks of a unified diff, without file headers. Like Title, it shows each invisible

@@ -46,7 +46,7 @@ const (
 const (
 	// Anyone needs no credentials.
 	Anyone Caller = "anyone"
-	// SecretHolder knows a secret in the URL or a header. The handler answers a wrong one with 404.
+	// SecretHolder knows a secret in the URL or a header. The handler answers a wrong secret with 404.
 	SecretHolder Caller = "holder of the secret"
 	// BlossomClient sends a BUD-11 token, which the handler verifies.
 	BlossomClient Caller = "Blossom client"
@@ -56,7 +56,7 @@ const (
 	Internal Caller = "gateway"
 )
 
-// RateLimit names a limit that applies to a route in addition to its caller's.
+// RateLimit names a limit that applies to a route in addition to the caller's rate limit.
 type RateLimit int
 
 // Rate limits. Anyone can generate keys, so an expensive route for AnyKey or Anyone needs a rate limit.
@@ -101,7 +101,7 @@ type Route struct {
 	Timeout time.Duration
 	// Consumes and Produces are the media types of the bodies. The default is application/json.
 	Consumes, Produces string
-	// Status is that of a successful response to a raw route. The default is 200.
+	// Status is the HTTP status of a successful response to a raw route. The default is 200.
 	Status int
 
 	// In and Out are the types of the input and the response.

@@ -18,8 +18,8 @@ type allowance struct {
 	tags []string
 }
 
-// allowances is the one list of the events that a credential other than a session may read and write. A kind or a
-// tag is denied until it is listed here.
+// allowances lists all events that a credential other than a session may read and write. A kind or
+// a tag is denied until it is listed here.
 var allowances = map[string]allowance{
 	// It omits personal lists, and everything that can hold a secret, such as a request to join with its invite code.
 	ScopeMessagesRead: {reads: append(kind.Messages(),
@@ -54,7 +54,7 @@ var allowances = map[string]allowance{
 	}},
 }
 
-// IsScoped reports whether g is that of a credential other than a session.
+// IsScoped reports whether g belongs to a credential other than a session.
 func (g *Grant) IsScoped() bool { return g != nil && !g.IsSession() }
 
 // allowed returns the sum of the allowances of g's scopes.

@@ -14,8 +14,8 @@ var (
 	StartSession = define[SessionRequest, Token](Route{
 		Pattern: "POST /api/session", Service: Ingest, Caller: Member, MaxBody: 1 << 10,
 	})
-	// EndSession signs the calling session out. Unlike RevokeToken, it keeps the API tokens, agents and
-	// sessions that this one made.
+	// EndSession signs the calling session out. Unlike RevokeToken, it keeps the API tokens, agents
+	// and sessions that this session created.
 	EndSession = define[Empty, Empty](Route{Pattern: "DELETE /api/session", Service: Ingest, Caller: AnyKey})
 )
 
@@ -60,12 +60,12 @@ var (
 	GetLogin = define[LoginRef, Login](Route{
 		Pattern: "GET /api/logins/{code}", Service: Ingest, Caller: Member, RateLimit: SignInAttempts,
 	})
-	// ApproveLogin lets the device act as the caller. Its session ends no later than the caller's, and cannot
-	// approve other logins.
+	// ApproveLogin lets the device act as the caller. The device's session expires no later than the
+	// caller's session, and cannot approve other logins.
 	ApproveLogin = define[LoginApproval, Empty](Route{
 		Pattern: "PUT /api/logins/{code}", Service: Ingest, Caller: Member, MaxBody: 1 << 10, RateLimit: SignInAttempts,
 	})
-	// DenyLogin ends a login that waits for approval.
+	// DenyLogin rejects a login that waits for approval.
 	DenyLogin = define[LoginRef, Empty](Route{
 		Pattern: "DELETE /api/logins/{code}", Service: Ingest, Caller: Member, RateLimit: SignInAttempts,
 	})
@@ -95,7 +95,7 @@ func (r *SessionRequest) Validate() error { return CheckTokenName(r.Name) }
 // AttestRequest describes an attestation to sign.
 type AttestRequest struct {
 	Agent nostr.PubKey `json:"agent"`
-	// Conditions has the syntax of NIP-OA.
+	// Conditions uses the syntax of NIP-OA.
 	Conditions string `json:"conditions,omitempty"`
 }
 
@@ -159,7 +159,8 @@ type LoginRef struct {
 type Login struct {
 	// Name is the device's own claim.
 	Name string `json:"name"`
-	// Network is the device's IPv4 address or IPv6 prefix. SameNetwork is true if it is also the caller's.
+	// Network is the device's IPv4 address or IPv6 prefix. SameNetwork is true if the caller is in
+	// that network too.
 	Network     string `json:"network"`
 	SameNetwork bool   `json:"same_network"`
 	// Recipient is the device's one-time key.

@@ -75,8 +75,8 @@ type Settings struct {
 	// HideNotificationText keeps message text out of push and email. They still name the author and the
 	// channel.
 	HideNotificationText *bool `json:"hide_notification_text,omitempty" role:"moderator"`
-	// DefaultChannels has the IDs of up to 10 channels that new members join, except guests and agents. Each
-	// must be one that any member can join.
+	// DefaultChannels lists the IDs of up to 10 channels that new members join, except guests and
+	// agents. Any member must be able to join each channel.
 	DefaultChannels *[]string `json:"default_channels,omitempty" role:"moderator"`
 
 	// Access says who can use the community. An owner chooses from allowed_access.
@@ -86,9 +86,10 @@ type Settings struct {
 	RetentionDays *int `json:"retention_days,omitempty" role:"owner"`
 	// Agents is admit if a closed community admits its members' agents (NIP-OA), or refuse.
 	Agents *string `json:"agents,omitempty" role:"owner"`
-	// SessionDays is the maximum age of a session. Lowering it also shortens the existing ones.
+	// SessionDays is the maximum age of a session. Lowering it also shortens the existing sessions.
 	SessionDays *int `json:"session_days,omitempty" role:"owner"`
-	// TokenDays is the maximum age of an API token or an assistant's grant. Lowering it also shortens the existing ones.
+	// TokenDays is the maximum age of an API token or an assistant's grant. Lowering it also shortens
+	// the existing tokens and grants.
 	TokenDays *int `json:"token_days,omitempty" role:"owner"`
 	// KeyExport lets people export the key that the relay holds for them. An exported key cannot be revoked
 	// except by replacing it.
@@ -163,7 +164,7 @@ type Setting struct {
 	Value reflect.Value
 }
 
-// All returns the fields of s in order, including the absent ones.
+// All returns the fields of s in order, including the absent fields.
 func (s *Settings) All() []Setting {
 	var all []Setting
 	for field, value := range reflect.ValueOf(s).Elem().Fields() {

@@ -114,7 +114,8 @@ type Provider struct {
 	// ClientID can change only with the operator's approval once the issuer has accounts here. See the
 	// setting approved_client_id.
 	ClientID string `json:"client_id"`
-	// ClientSecret is never returned. Omit it to keep the current one, unless Issuer or ClientID changes.
+	// ClientSecret is never returned. Omit it to keep the current secret, unless Issuer or ClientID
+	// changes.
 	ClientSecret string `json:"client_secret,omitempty"`
 	// Scopes are requested in addition to openid. The default is profile, email and offline_access.
 	Scopes []string `json:"scopes"`
@@ -146,7 +147,8 @@ type Provider struct {
 	// ForbidEscrow makes everyone link a key of their own.
 	ForbidEscrow bool `json:"forbid_escrow"`
 	// ExemptKey is an owner's key for emergencies, which never depends on the provider. The default is
-	// the current one, or else the caller's. It is optional with OwnerGroups or OwnerEmails.
+	// the current emergency key, or else the caller's key. It is optional with OwnerGroups or
+	// OwnerEmails.
 	ExemptKey nostr.PubKey `json:"exempt_key,omitzero"`
 }
 
@@ -161,7 +163,7 @@ type Person struct {
 	Escrowed bool `json:"escrowed"`
 	// Active is false for a person who was deactivated through SCIM.
 	Active bool `json:"active"`
-	// AccessUntil is when the lease ends, in Unix seconds, or 0 if it has ended.
+	// AccessUntil is when the lease expires, in Unix seconds, or 0 if it has expired.
 	AccessUntil int64 `json:"access_until"`
 	// Renews is true if the relay has a refresh token with which to extend the lease.
 	Renews bool `json:"renews"`
@@ -176,6 +178,6 @@ type PeopleQuery struct {
 // People is one page of a community's people, ordered by ID.
 type People struct {
 	People []Person `json:"people"`
-	// Next is the value of the "after" parameter for the next page, or "" on the last one.
+	// Next is the value of the "after" parameter for the next page, or "" on the last page.
 	Next string `json:"next,omitempty"`
 }

@@ -4,9 +4,10 @@ import "time"
 
 // Operations that test the provider's settings. A test creates no account and no session.
 //
-// An owner calls StartSignInTest, and someone signs in on the page that it returns. Their browser ends at
-// SignInTestCallback, which shows a confirmation code. The owner passes that to FinishSignInTest. Sending
-// the page to someone therefore reveals nothing, unless they hand over the code.
+// An owner calls StartSignInTest, and someone signs in on the page that it returns. Their browser
+// is redirected to SignInTestCallback, which shows a confirmation code. The owner passes the code
+// to FinishSignInTest. Sending the page to someone therefore reveals nothing, unless they hand over
+// the code.
 var (
 	// StartSignInTest returns the provider's page.
 	StartSignInTest = define[Empty, SignInTest](Route{
@@ -47,14 +48,14 @@ type SignInReport struct {
 	// IDToken and UserInfo are the provider's claims. UserInfo is absent if it was not needed or failed.
 	IDToken  map[string]any `json:"id_token,omitempty"`
 	UserInfo map[string]any `json:"user_info,omitempty"`
-	// Subject, Name, Email, ExternalID and Groups are what the relay takes from the claims. Email is empty
-	// unless the provider has verified it.
+	// Subject, Name, Email, ExternalID and Groups are the values that the relay takes from the claims.
+	// Email is empty unless the provider has verified it.
 	Subject    string   `json:"subject"`
 	Name       string   `json:"name"`
 	Email      string   `json:"email"`
 	ExternalID string   `json:"external_id"`
 	Groups     []string `json:"groups,omitempty"`
-	// Role is what the settings give the account, or empty if they refuse it.
+	// Role is the role that the settings give the account, or empty if they refuse it.
 	Role string `json:"role"`
 	// Renews is true if a renewal has succeeded and gave the same role.
 	Renews bool `json:"renews"`

@@ -78,7 +78,7 @@ func (g *Grant) HasScope(scope string) bool {
 	return g == nil || g.IsSession() || slices.Contains(g.Scopes, scope)
 }
 
-// IsSession reports whether g is that of a session.
+// IsSession reports whether g belongs to a session.
 func (g *Grant) IsSession() bool { return g != nil && slices.Contains(g.Scopes, ScopeAccount) }
 
 // LimitsChannels reports whether g is limited to specific channels.
@@ -160,7 +160,8 @@ type Token struct {
 	// LastUsedAt is accurate to a minute. It is zero if the token was never used. A session counts as used
 	// when it opens a socket.
 	LastUsedAt int64 `json:"last_used_at,omitempty"`
-	// Parent is the ID of the session that made this credential, if one did. It may have ended since.
+	// Parent is the ID of the session that created this credential, if any. That session may have
+	// expired or been revoked since.
 	Parent string `json:"parent,omitempty"`
 	// Kind is session, token, assistant, runner or turn. An assistant chooses its own Name, which is not verified.
 	Kind string `json:"kind"`

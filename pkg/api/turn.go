@@ -38,18 +38,20 @@ var (
 		Pattern: "POST /api/turns/{turn}/progress", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
 		MaxBody: 64 << 10, RateLimit: LiveEvents,
 	})
-	// FinishTurn posts the reply and ends the turn's credential. Repeating it has no effect.
+	// FinishTurn posts the reply and revokes the turn's credential. Repeating it has no effect.
 	FinishTurn = define[TurnResult, Empty](Route{
 		Pattern: "POST /api/turns/{turn}/finish", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
 		MaxBody: 512 << 10,
 	})
-	// ReleaseTurn ends a turn's lease without a reply, so that the next claim starts the turn again.
+	// ReleaseTurn releases a turn's lease without a reply, so that the next claim starts the turn
+	// again.
 	ReleaseTurn = define[TurnRef, Empty](Route{
 		Pattern: "POST /api/turns/{turn}/release", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
 	})
-	// UseRemote asks whether a turn may fetch or push a repository on a Git host, which the harness has granted to the
-	// turn's channel. The rules are those for the channel's own repositories. Once the turn may fetch, it ends if it
-	// loses that right, so the harness need not ask again. It must ask before each push, which the relay audits.
+	// UseRemote asks whether a turn may fetch or push a repository on a Git host, which the harness
+	// has granted to the turn's channel. The rules for the channel's own repositories apply. Once the
+	// turn may fetch, the relay stops the turn if it loses that right, so the harness need not ask
+	// again. The harness must ask before each push, which the relay audits.
 	UseRemote = define[RemoteUse, Empty](Route{
 		Pattern: "POST /api/turns/{turn}/remote", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
 		MaxBody: 4 << 10,
@@ -170,7 +172,7 @@ func (r TurnRepository) Path() string { return "/git/" + r.Owner.String() + "/" 
 // RemoteUse describes a turn's use of a repository on a Git host.
 type RemoteUse struct {
 	Turn string `json:"-" path:"turn"`
-	// Fingerprint is the Turn's.
+	// Fingerprint repeats Turn.Fingerprint.
 	Fingerprint string `json:"fingerprint"`
 	// Push is absent for a fetch.
 	Push *RemotePush `json:"push,omitempty"`
@@ -213,8 +215,8 @@ type TurnRenewal struct {
 
 // TurnOrder tells a harness whether to go on.
 type TurnOrder struct {
-	// Stop is true if the turn has ended, for example because someone stopped it. The relay has then posted
-	// the reason, and the credential no longer works.
+	// Stop is true if the turn is over, for example because someone stopped it. The relay has then
+	// posted the reason, and the credential no longer works.
 	Stop bool `json:"stop"`
 	// Waiting is true while one of the turn's approvals is pending. The approval's deadline then replaces any
 	// timeout of the harness.
@@ -261,7 +263,7 @@ type PushApprovalRequest struct {
 
 // TurnApprovalRef selects an approval of the caller's turn.
 type TurnApprovalRef struct {
-	// ID is a TurnApproval's, or the ID of an event that the relay holds for approval.
+	// ID is the ID of a TurnApproval, or the ID of an event that the relay holds for approval.
 	ID string `json:"-" path:"id"`
 }
 

@@ -32,7 +32,7 @@ const (
 	TurnWaiting = "waiting"
 	TurnDone    = "done"
 	TurnFailed  = "failed"
-	// TurnStopped means that a person or a limit ended the turn.
+	// TurnStopped means that a person or a limit stopped the turn.
 	TurnStopped = "stopped"
 )
 
@@ -49,8 +49,8 @@ type TurnStep struct {
 	Title string `json:"title"`
 	// Status is "pending", "in_progress", "completed" or "failed".
 	Status string `json:"status"`
-	// Output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out. The relay
-	// returns it only from GetTurnOutput.
+	// Output is the text that a tool call printed, or the change that it made. Beyond 2 KiB, its
+	// middle is left out. The relay returns it only from GetTurnOutput.
 	Output string `json:"output,omitempty"`
 	// ByHarness is true for what the harness itself has seen, such as a push or a refusal. The agent's program chooses
 	// the text of all other steps.
@@ -127,7 +127,7 @@ func trimSteps(steps []TurnStep) (trimmed []TurnStep) {
 	return trimmed
 }
 
-// trimMiddle keeps both ends of a text, because a command usually prints its verdict last.
+// trimMiddle keeps both ends of a text, because a command usually prints its result last.
 func trimMiddle(text string) string {
 	const gap = "\n[…]\n"
 	const half = (maxOutputBytes - len(gap)) / 2

@@ -154,7 +154,7 @@ const (
 	StatusSkipped         RunStatus = "skipped"   // steps only
 )
 
-// Outcomes of approvals. An approval is StatusCanceled if its run ends first.
+// Outcomes of approvals. An approval is StatusCanceled if its run finishes first.
 const (
 	StatusGranted RunStatus = "granted"
 	StatusDenied  RunStatus = "denied"

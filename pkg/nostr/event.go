@@ -30,7 +30,7 @@ func (e *Event) DTag() string {
 func (e *Event) Channel() (string, bool) { return e.Tags.First("h") }
 
 // Expiration returns the NIP-40 expiration time in Unix seconds. It returns false if there is no
-// expiration tag or the first one is not a decimal int64.
+// expiration tag or the first such tag is not a decimal int64.
 func (e *Event) Expiration() (int64, bool) {
 	v, ok := e.Tags.First("expiration")
 	if !ok || v == "" || v[0] == '+' {

@@ -20,7 +20,8 @@ type ChannelOptions struct {
 	Type string
 	// Private hides the channel from non-members.
 	Private bool
-	// UniqueName has the relay reject the name if another channel that the user can see has it.
+	// UniqueName makes the relay reject the name if another channel that the user can see has the same
+	// name.
 	UniqueName bool
 }
 

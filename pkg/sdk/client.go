@@ -89,7 +89,7 @@ func (c *Client) PubKey() nostr.PubKey { return c.cfg.PubKey() }
 // HTTP returns the underlying HTTP client, which does not retry.
 func (c *Client) HTTP() *client.HTTPClient { return c.http }
 
-// socket returns the WebSocket connection, replacing it if it has ended.
+// socket returns the WebSocket connection, replacing it if it has closed.
 func (c *Client) socket(ctx context.Context) (*client.Client, error) {
 	select {
 	case c.connLock <- struct{}{}:

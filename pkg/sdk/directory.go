@@ -9,8 +9,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// pages iterates over the entries of all pages, from p.Cursor on. load must use the current value of p. An
-// error ends the iteration.
+// pages iterates over the entries of all pages, from p.Cursor on. load must use the current value
+// of p. An error stops the iteration.
 func pages[T any](p *api.Paging, load func() (entries []T, next string, err error)) iter.Seq2[T, error] {
 	start := p.Cursor
 	if p.Limit == 0 {

@@ -30,7 +30,7 @@ const (
 	maxEmojiBytes = 256 << 10
 )
 
-// standardEmoji has a comment line, and then the names that the web app completes.
+// standardEmoji contains a comment line, and then the names that the web app completes.
 //
 //go:generate ./emoji_names.sh
 //go:embed emoji_names.txt
@@ -73,7 +73,8 @@ func CheckEmojiName(name string) error {
 
 func nameOfEmoji(tag nostr.Tag) string { return strings.ToLower(strings.Trim(tag.Value(), ":")) }
 
-// parseEmoji takes only the file's name from the URL. Another host could track those who see the emoji.
+// parseEmoji takes only the file's name from the URL. Another host could track the users who see
+// the emoji.
 func (c *Client) parseEmoji(author nostr.PubKey, tag nostr.Tag) (_ Emoji, ok bool) {
 	if len(tag) < 3 || CheckEmojiName(nameOfEmoji(tag)) != nil {
 		return Emoji{}, false
@@ -177,7 +178,8 @@ func (c *Client) changeEmojiSet(ctx context.Context, name, imageURL string) (rec
 	return receipt, err
 }
 
-// emojiSetWithout builds the next version of the user's set, and reports whether the last one has the name.
+// emojiSetWithout builds the next version of the user's set, and reports whether the current
+// version contains the name.
 func (c *Client) emojiSetWithout(ctx context.Context, name string) (_ *nostr.Event, hadName bool, err error) {
 	filter := Tagged('d', []string{emojiSet}, nostr.KindEmojiSet)
 	filter.Authors = []nostr.PubKey{c.PubKey()}

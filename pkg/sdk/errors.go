@@ -25,7 +25,7 @@ var (
 	ErrNotFound = client.ErrNotFound
 	// ErrNoCommunity means that the relay does not serve the URL.
 	ErrNoCommunity = client.ErrNoCommunity
-	// ErrRateLimited means that the call was still rate limited when its context ended.
+	// ErrRateLimited means that the call was still rate limited when its context was done.
 	ErrRateLimited = client.ErrRateLimited
 	// ErrClientClosed means that Close has been called.
 	ErrClientClosed = errors.New("client is closed")
@@ -81,7 +81,7 @@ func (c *Client) retry(ctx context.Context, delays *Backoff, retryable func(erro
 	return err
 }
 
-// alsoError makes an error match a second one without changing its message.
+// alsoError makes an error match a second error without changing its message.
 type alsoError struct {
 	error
 	also error

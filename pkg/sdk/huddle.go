@@ -35,8 +35,8 @@ func huddleCommand(k nostr.Kind, channel, id string) *nostr.Event {
 	return event
 }
 
-// StartHuddle starts a huddle in a channel and returns its ID. The relay ends it unless somebody joins
-// within a minute.
+// StartHuddle starts a huddle in a channel and returns its ID. The relay closes the huddle unless a
+// user joins within a minute.
 func (c *Client) StartHuddle(ctx context.Context, channel string) (id string, err error) {
 	id = uuid.NewString()
 	backing := CreateChannel(ChannelOptions{ID: id, Name: "huddle-" + id[:8], Private: true})

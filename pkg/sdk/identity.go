@@ -50,7 +50,7 @@ type TransferResult struct {
 type RetiredKey struct {
 	PubKey   nostr.PubKey `json:"pubkey"`
 	Imported bool         `json:"imported"`
-	// ReplacedBy is zero for an imported author that nobody has claimed.
+	// ReplacedBy is zero for an unclaimed imported author.
 	ReplacedBy nostr.PubKey `json:"replaced_by,omitzero"`
 }
 
@@ -174,8 +174,8 @@ func (c *Client) authors(ctx context.Context, keys []nostr.PubKey) (map[nostr.Pu
 	return authors, err
 }
 
-// labels returns the name that the relay gives each key, which marks a borrowed one. It falls back to
-// the profiles for an anonymous client, and while ingest is down.
+// labels returns the name that the relay gives each key, which marks a borrowed name. It falls back
+// to the profiles for an anonymous client, and while ingest is down.
 func (c *Client) labels(ctx context.Context, keys []nostr.PubKey) (map[nostr.PubKey]string, error) {
 	profiles, err := c.Profiles(ctx, keys...)
 	if err != nil {

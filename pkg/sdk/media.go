@@ -77,7 +77,7 @@ func (b *verifiedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Blobs iterates over the user's uploads, newest first. An error ends the iteration.
+// Blobs iterates over the user's uploads, newest first. An error stops the iteration.
 func (c *Client) Blobs(ctx context.Context) iter.Seq2[blossom.Descriptor, error] {
 	return func(yield func(blossom.Descriptor, error) bool) {
 		var page []blossom.Descriptor

@@ -21,8 +21,8 @@ const (
 // atName matches the first word of a mention.
 var atName = regexp.MustCompile(`[@＠]([\pL\pN]{1,32})`)
 
-// MentionNames tags the members of an unsigned event's channel whom its text names as @Name. It looks up the
-// first 10 names, and tags nobody if the user may not list the members.
+// MentionNames tags the members of an unsigned event's channel whom its text names as @Name. It
+// looks up the first 10 names, and adds no tags if the user may not list the members.
 func (c *Client) MentionNames(ctx context.Context, event *nostr.Event) error {
 	channel, ok := event.Channel()
 	if !ok || !mention.Any(event.Content) {
@@ -40,9 +40,9 @@ func (c *Client) MentionNames(ctx context.Context, event *nostr.Event) error {
 	return err
 }
 
-// Outsiders returns the people and agents whom a message mentions, by a tag or as @Name, but who are not members of
-// its channel. An agent ignores such a mention, and a person may never see it. Outsiders returns nobody if the user
-// may not list the members.
+// Outsiders returns the people and agents whom a message mentions, by a tag or as @Name, but who
+// are not members of its channel. An agent ignores such a mention, and a person may never see it.
+// Outsiders returns an empty list if the user may not list the members.
 func (c *Client) Outsiders(ctx context.Context, event *nostr.Event) ([]api.User, error) {
 	channel, ok := event.Channel()
 	if !ok {

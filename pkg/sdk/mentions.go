@@ -32,8 +32,8 @@ type MentionOptions struct {
 // conversation. It watches the channels that the user is a member of, including those joined later,
 // with one subscription each. Delivery and errors are as for [Client.Subscribe].
 //
-// Anyone can add the user to channels, so there can be more of them than the relay allows
-// subscriptions. The rest then wait for a free one.
+// Anyone can add the user to channels, so there can be more channels than the relay allows
+// subscriptions. The remaining channels then wait for a free subscription.
 func (c *Client) Mentions(ctx context.Context, opts MentionOptions) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -117,7 +117,7 @@ func (m *mentions) followMemberships(ctx context.Context) {
 	}
 }
 
-// watchJoined watches the user's channels, or those of them that are among ids.
+// watchJoined watches the user's channels, or only the user's channels that are among ids.
 func (m *mentions) watchJoined(ctx context.Context, ids ...string) error {
 	for channel, err := range m.client.ListChannels(ctx, api.ChannelQuery{Joined: true, IDs: ids}) {
 		if err != nil {

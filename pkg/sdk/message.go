@@ -55,7 +55,7 @@ type Message struct {
 type Page struct {
 	// Limit is the maximum number of messages. It must be positive.
 	Limit int
-	// Before, unless zero, selects only messages that precede this one. Use [Messages.Older].
+	// Before, unless zero, selects only messages that precede this message. Use [Messages.Older].
 	Before nostr.ID
 }
 
@@ -165,7 +165,7 @@ func (c *Client) Message(ctx context.Context, id nostr.ID) (Message, error) {
 	return messages[0], nil
 }
 
-// messagesByID returns those of the messages that the user can read.
+// messagesByID returns the requested messages that the user can read.
 func (c *Client) messagesByID(ctx context.Context, ids []nostr.ID) (map[nostr.ID]*Message, error) {
 	byID := map[nostr.ID]*Message{}
 	for chunk := range slices.Chunk(ids, pageSize) {

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// overlap is how much older than a received event a later one can be. The relay accepts 15 minutes
-	// of clock skew in each direction.
+	// overlap is how much older than a received event a later event can be. The relay accepts 15
+	// minutes of clock skew in each direction.
 	overlap = 30 * time.Minute
 	// maxRecent is the maximum number of deliveries tracked to suppress duplicates.
 	maxRecent = 16_384

@@ -38,7 +38,7 @@ func (c *Client) Query(ctx context.Context, filter nostr.Filter) (events []Event
 
 // Events iterates over the stored events that match filter, newest first, fetching pages as needed.
 // filter.Limit, if set, limits the total. A search yields only its first page; see [Client.Search].
-// An error ends the iteration.
+// An error stops the iteration.
 func (c *Client) Events(ctx context.Context, filter nostr.Filter) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		next := filter
@@ -108,7 +108,7 @@ func (c *Client) latest(ctx context.Context, filter nostr.Filter) (_ Event, foun
 }
 
 // supersede publishes event with a later timestamp than any match of previous. Of two versions from
-// the same second, the one with the lower ID would win.
+// the same second, the version with the lower ID would win.
 func (c *Client) supersede(ctx context.Context, previous nostr.Filter, event *nostr.Event) (Receipt, error) {
 	old, found, err := c.latest(ctx, previous)
 	if err != nil {
@@ -165,8 +165,8 @@ func matches(f *nostr.Filter, e *nostr.Event) bool {
 }
 
 // hasImplicitChannel reports whether the relay can match e by channel although it has no h tag.
-// Reactions and deletions belong to their target's channel, and channel state to the one it
-// describes.
+// Reactions and deletions belong to their target's channel, and channel state to the channel that
+// it describes.
 func hasImplicitChannel(e *nostr.Event) bool {
 	return e.Tags.Count("h") == 0 &&
 		(e.Kind == nostr.KindReaction || e.Kind == nostr.KindDeletion || kind.Of(e.Kind).Scope == kind.State)

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// maxSaved is the number of reminder events that are read, including completed ones.
+	// maxSaved is the number of reminder events that are read, including completed reminders.
 	maxSaved = 1000
 	// previewLength is the number of characters of a message that Buzz's apps show in a reminder.
 	previewLength = 100
@@ -49,7 +49,7 @@ type savedContent struct {
 	Status string       `json:"status"`
 }
 
-// savedTarget has NIP-ER's field, followed by the four that Buzz's apps require.
+// savedTarget contains NIP-ER's field, followed by the four fields that Buzz's apps require.
 type savedTarget struct {
 	ID      string `json:"id"`
 	EventID string `json:"eventId"`

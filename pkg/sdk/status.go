@@ -12,12 +12,12 @@ import (
 // generalStatus is the d tag of the status that chat apps show (NIP-38).
 const generalStatus = "general"
 
-// Status is what a user says about their availability (kind 30315), such as "On vacation".
+// Status is a user's description of their availability (kind 30315), such as "On vacation".
 type Status struct {
 	Text string `json:"text"`
-	// Emoji is an emoji, or a custom one as :name:.
+	// Emoji is a Unicode emoji, or a custom emoji as :name:.
 	Emoji string `json:"emoji,omitempty"`
-	// Until is when the status ends, or zero if it lasts.
+	// Until is when the status expires, or zero if it does not expire.
 	Until time.Time `json:"until,omitzero"`
 }
 

@@ -28,7 +28,7 @@ type SubscribeOptions struct {
 var errStopped = errors.New("iteration stopped")
 
 // Subscribe iterates over the live events that match filter, reconnecting as needed. The iteration
-// ends without an error when ctx is done, and with one if the relay rejects the subscription
+// stops without an error when ctx is done, and with an error if the relay rejects the subscription
 // permanently.
 //
 // Each event is delivered once, except that a reminder is delivered again when it is due. After a
@@ -69,8 +69,8 @@ func (s *subscription) canRetry(err error) bool {
 	return IsTemporary(err) || errors.Is(err, client.ErrOverflow) && s.position.Since != 0
 }
 
-// run delivers events until the REQ fails. If the relay rejects the cursor, it asks for a new one,
-// and then tries without the extension. It always returns an error.
+// run delivers events until the REQ fails. If the relay rejects the cursor, it asks for a new
+// cursor, and then tries without the extension. It always returns an error.
 func (s *subscription) run(ctx context.Context) error {
 	conn, err := s.client.socket(ctx)
 	if err != nil {

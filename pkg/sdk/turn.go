@@ -26,7 +26,7 @@ func (c *Client) TurnRecord(ctx context.Context, reply nostr.ID) (record api.Tur
 	return c.WithTurnOutput(ctx, record)
 }
 
-// AnswerTo returns the hosted agent's reply that ended a prompt's turn, or ErrNotFound.
+// AnswerTo returns the hosted agent's reply that completed a prompt's turn, or ErrNotFound.
 func (c *Client) AnswerTo(ctx context.Context, prompt *nostr.Event) (Event, error) {
 	channel, ok := prompt.Channel()
 	if !ok {

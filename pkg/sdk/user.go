@@ -55,8 +55,8 @@ func (c *Client) Profiles(ctx context.Context, users ...nostr.PubKey) ([]Profile
 	return convert(users, func(user nostr.PubKey) Profile { return profiles[user] }), err
 }
 
-// Names returns the name to show for each user. A name that resembles an earlier user's is marked.
-// A replaced key gets the name of the person's current key.
+// Names returns the name to show for each user. A name that resembles an earlier user's name is
+// marked. A replaced key gets the name of the person's current key.
 func (c *Client) Names(ctx context.Context, users ...nostr.PubKey) (map[nostr.PubKey]string, error) {
 	authors, err := c.authors(ctx, users)
 	names := map[nostr.PubKey]string{}

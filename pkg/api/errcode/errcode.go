@@ -1,12 +1,12 @@
 // Package errcode lists the stable codes of the relay's errors. Clients branch on a code, because a
-// message may be reworded in any release. A client must treat an unknown code like the general one
+// message may be reworded in any release. A client must treat an unknown code like the general code
 // for the response's status.
 package errcode
 
 // Code identifies a kind of error. A released code keeps its meaning and its HTTP status.
 type Code string
 
-// General codes. An error without a specific code has the one for its status.
+// General codes. An error without a specific code gets the general code for its status.
 const (
 	// Invalid (400) means that the request is malformed. Repeating it will not help.
 	Invalid Code = "invalid"

@@ -36,6 +36,6 @@
 //
 // The tests also disable one SQL clause at a time, and fail unless a result changes (ADR 69).
 //
-// Subqueries call a lookup function or end in OFFSET 0, so that each one remains an index lookup
-// (ADR 124). The planner would otherwise turn some into joins that scan a whole community.
+// Subqueries call a lookup function or end in OFFSET 0, so that each subquery remains an index
+// lookup (ADR 124). The planner would otherwise turn some into joins that scan a whole community.
 package access

@@ -66,7 +66,7 @@ var (
 	ReadableChannel = `(ch.visibility = 'open' AND NOT ` + readerGuest + ` OR EXISTS (
         SELECT FROM unnest(` + readerKeys + `) AS own (key) WHERE ` + InChannel("@community", "ch.id", "own.key") + `))`
 
-	// ReadableEvent is true if event e has no channel or is in a readable one. It needs only
+	// ReadableEvent is true if event e has no channel or is in a readable channel. It needs only
 	// e.channel_id.
 	ReadableEvent = `(e.channel_id IS NULL OR EXISTS (
         SELECT FROM ingest.channels_by_id(@community, e.channel_id) AS ch WHERE ` + ReadableChannel + `))`

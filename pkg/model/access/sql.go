@@ -2,7 +2,7 @@ package access
 
 // The functions in this file return SQL expressions about one authenticated key. Their arguments
 // are SQL expressions too, such as "$1" or "e.pubkey", and must never contain client input. Qualify
-// every column, because an unqualified one would resolve inside the subquery. The subqueries use
+// every column, because an unqualified column would resolve inside the subquery. The subqueries use
 // aliases that start with "acl_".
 
 // keyIn returns the FROM and WHERE clauses that look up a key in a relation of the ingest schema.
@@ -28,18 +28,18 @@ func Member(community, key string) string {
 	return `EXISTS (SELECT ` + keyIn("effective_members", community, key) + ` OFFSET 0)`
 }
 
-// Banned is true if the key or its owner is banned, or has a lease that has ended.
+// Banned is true if the key or its owner is banned, or has an expired lease.
 func Banned(community, key string) string {
 	return `EXISTS (SELECT ` + keyIn("effective_bans", community, key) + ` OFFSET 0)`
 }
 
-// Lapsed is true if the key is [Banned] only because a lease has ended, so that a sign-in would
+// Lapsed is true if the key is [Banned] only because a lease has expired, so that a sign-in would
 // restore its access.
 func Lapsed(community, key string) string {
 	return `((SELECT bool_and(acl_effective_bans.lapsed) ` + keyIn("effective_bans", community, key) + `) IS TRUE)`
 }
 
-// LeasedUntil returns when the lease of the key or of its owner ends, whichever is first, as a
+// LeasedUntil returns when the lease of the key or of its owner expires, whichever is first, as a
 // timestamptz. It is NULL if neither has a lease. Cached decisions expire then.
 func LeasedUntil(community, key string) string {
 	until := func(key string) string { return `(SELECT acl_leases.until ` + keyIn("leases", community, key) + `)` }

@@ -1,5 +1,5 @@
 // Package gitrepo defines hosted Git repositories: their announcements (NIP-34), refs and branch
-// protection rules. The tags and default permissions are those of Buzz.
+// protection rules. The tags and default permissions match Buzz.
 package gitrepo
 
 import (

@@ -29,7 +29,8 @@ var ErrMalformed = errors.New("the recovery code is missing, incomplete or alter
 
 // Code is a verified recovery code.
 type Code struct {
-	// PubKey has consented to replace a key in the community at Host, which is normalized.
+	// PubKey is the key that consented to replace another key in the community at Host. Host is
+	// normalized.
 	PubKey nostr.PubKey
 	Host   string
 

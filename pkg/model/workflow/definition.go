@@ -71,7 +71,7 @@ type Definition struct {
 	On      TriggerType
 	// Schedule is set only if On is OnSchedule.
 	Schedule *Schedule
-	// Steps has from 1 to MaxSteps elements.
+	// Steps contains from 1 to MaxSteps steps.
 	Steps []*Step
 
 	filter *Condition
@@ -146,7 +146,7 @@ type Step struct {
 	// Wait is the duration of a delay or the lifetime of an approval request.
 	Wait          time.Duration
 	ReplyInThread bool
-	// PreventSelfApproval keeps those who caused the run from granting the step's approval.
+	// PreventSelfApproval keeps the users who caused the run from granting the step's approval.
 	PreventSelfApproval bool
 
 	// text is the action's main argument: text, topic, emoji or message.

@@ -59,7 +59,7 @@ func (t *Trigger) Initiators() []string {
 	return slices.DeleteFunc(slices.Compact(keys), func(key string) bool { return key == "" })
 }
 
-// OriginOfRun returns the origin of what a run with this trigger writes.
+// OriginOfRun returns the origin of the events that a run with this trigger writes.
 func (t *Trigger) OriginOfRun(workflow, run uuid.UUID, owner nostr.PubKey) origin.Origin {
 	step := origin.Step{Means: origin.Workflow, Credential: workflow.String(), Person: owner, Instance: run.String()}
 	return t.Origin.Then(step).AtDepth(t.Depth + 1)

@@ -67,7 +67,7 @@ func (p *parser) failf(at *yaml.Node, format string, args ...any) {
 	}
 }
 
-// mapping reads the fields of a YAML mapping. A null field is the same as an absent one.
+// mapping reads the fields of a YAML mapping. A null field is the same as an absent field.
 type mapping struct {
 	*parser
 	node   *yaml.Node

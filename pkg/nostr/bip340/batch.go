@@ -17,8 +17,8 @@ type Item struct {
 	Sig    *[64]byte
 }
 
-// VerifyBatch reports whether all signatures are valid, without identifying the invalid ones. A
-// valid signature satisfies s·G = R + e·P, so a valid batch satisfies
+// VerifyBatch reports whether all signatures are valid, without identifying the invalid signatures.
+// A valid signature satisfies s·G = R + e·P, so a valid batch satisfies
 //
 //	−(Σ aᵢ·sᵢ)·G + Σ aᵢ·Rᵢ + Σ (aᵢ·eᵢ)·Pᵢ = 0
 //

@@ -162,7 +162,7 @@ func (c *Client) write(ctx context.Context, frame []byte) error {
 // Ping sends a WebSocket ping and waits for the pong.
 func (c *Client) Ping(ctx context.Context) error { return c.conn.ws.Ping(ctx) }
 
-// Done returns a channel that is closed when the connection has ended.
+// Done returns a channel that is closed when the connection is closed.
 func (c *Client) Done() <-chan struct{} { return c.done }
 
 // Err returns nil while the connection is open, and afterward an error that wraps ErrClosed.
@@ -233,8 +233,8 @@ func (c *Client) dispatch(frame wire.RelayFrame) {
 	}
 }
 
-// receive waits for a value from ch. A value sent before the connection ended takes precedence over
-// the connection's error.
+// receive waits for a value from ch. A value sent before the connection closed takes precedence
+// over the connection's error.
 func receive[T any](ctx context.Context, c *Client, ch <-chan T) (T, error) {
 	var zero T
 	select {

@@ -18,7 +18,7 @@ import (
 
 // Sentinel errors. Test for them with [errors.Is].
 var (
-	// ErrClosed means that the WebSocket connection has ended. If the relay sent a close frame, the
+	// ErrClosed means that the WebSocket connection is closed. If the relay sent a close frame, the
 	// error also wraps a websocket.CloseError.
 	ErrClosed = errors.New("connection closed")
 	// ErrAuth means that the relay rejected the client's credentials. The error also wraps a

@@ -154,7 +154,7 @@ func (s *Subscription) readStored(ctx context.Context) error {
 }
 
 // Next waits for the next live event. It returns a *RejectedError once the relay has closed the
-// subscription. Events that arrived before the connection ended are returned before ErrClosed.
+// subscription. Events that arrived before the connection closed are returned before ErrClosed.
 func (s *Subscription) Next(ctx context.Context) (Event, error) {
 	for s.rejected == nil {
 		frame, err := s.NextFrame(ctx)
@@ -201,7 +201,7 @@ func (s *Subscription) Buffered() int {
 	return len(s.queue)
 }
 
-// Close ends the subscription. It notifies the relay even if ctx is done.
+// Close closes the subscription. It notifies the relay even if ctx is done.
 func (s *Subscription) Close(ctx context.Context) {
 	s.unregister()
 	if s.rejected != nil {
@@ -209,7 +209,7 @@ func (s *Subscription) Close(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), unsubscribeTimeout)
 	defer cancel()
-	// A failed write means that the connection is closed, which also ends the subscription.
+	// A failed write means that the connection is closed, which also closes the subscription.
 	_ = s.client.conn.Write(ctx, wire.AppendClose(nil, s.ID))
 }
 

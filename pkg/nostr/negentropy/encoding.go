@@ -50,7 +50,7 @@ func (w *writer) idList(s Set, bound Item) {
 	}
 }
 
-// split lists a small range and fingerprints the parts of a large one.
+// split lists a small range and fingerprints the parts of a large range.
 func (w *writer) split(s Set, bound Item) {
 	if len(s) < 2*buckets {
 		w.idList(s, bound)

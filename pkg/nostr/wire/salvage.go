@@ -30,7 +30,7 @@ type Salvager struct {
 // ID returns the event ID and reports whether it has been found.
 func (s *Salvager) ID() (id nostr.ID, ok bool) { return s.id, s.found }
 
-// Feed scans the next chunk. It returns true once the ID is found or the object has ended.
+// Feed scans the next chunk. It returns true once the ID is found or the object is complete.
 func (s *Salvager) Feed(b []byte) (done bool) {
 	for i := 0; i < len(b) && !s.ended; {
 		switch {

@@ -104,7 +104,7 @@ func (f *Future) Wait(ctx context.Context) (Ack, error) {
 	return Ack{}, fmt.Errorf("write %s: %w", f.subject, translate(err))
 }
 
-// write passes a message to the NATS client, which limits the number of unacknowledged ones.
+// write passes a message to the NATS client, which limits the number of unacknowledged messages.
 func (b *Bus) write(ctx context.Context, msg *nats.Msg) (*Future, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)

@@ -35,7 +35,7 @@ type reply struct {
 }
 
 // GetStatus returns the state of all replicas that are connected to NATS. It always includes this
-// one. It requires permission to publish subject.AllStatusRequests and to subscribe to
+// replica. It requires permission to publish subject.AllStatusRequests and to subscribe to
 // subject.AllStatusReplies.
 func (r *Reporter) GetStatus(ctx context.Context, req *statusv1.GetStatusRequest) (*statusv1.GetStatusResponse, error) {
 	byID := map[string]reply{}

@@ -29,7 +29,7 @@ type Message struct {
 	// Envelope is a committed event. Its header has the event's own fields, the community, the
 	// channel, seq and traceparent.
 	Envelope *commonv1.Envelope
-	// Origin is what was stored with the event; see origin.Of.
+	// Origin is the origin that was stored with the event; see origin.Of.
 	Origin origin.Origin
 	// Removed is set if the event was replaced or deleted before it was read. That can also happen to
 	// any other event while the batch is being handled.

@@ -5,8 +5,8 @@
 //
 // The table ingest.events is the log. Each community has a head row, whose seq counts its entries.
 // An append locks that row until the commit, so seq order is commit order, and a snapshot that sees
-// a seq also sees all lower ones. Entries that are not stored events are in commitlog.entries. A seq
-// that is in neither table belonged to something that has been deleted.
+// a seq also sees all lower numbers. Entries that are not stored events are in commitlog.entries. A
+// seq that is in neither table belonged to something that has been deleted.
 //
 // A failover can lose the last entries, and their numbers are then used again. A [Position]
 // therefore pairs seq with the database epoch in which it was assigned, and the SQL function
@@ -43,7 +43,7 @@
 // another has moved its cursor. That is only a hint: correctness does not depend on time.
 //
 // Consumers have no privileges on the log's tables. The SQL function commitlog.read returns only
-// what lies after the caller's cursor, and commitlog.advance only moves it forward.
+// the entries after the caller's cursor, and commitlog.advance only moves it forward.
 //
 // To add a consumer, insert a row into commitlog.consumers in the service's migration, along with a
 // cursor for each existing community, and run a [Consumer] with the same name.

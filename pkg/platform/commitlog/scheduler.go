@@ -30,7 +30,7 @@ type schedule struct {
 	busy      bool
 	notBefore time.Time
 	backoff   time.Duration // 0 unless the last batch failed
-	// waiting is released by the next batch, and served by the one in progress.
+	// waiting is released by the next batch, and served by the batch in progress.
 	waiting, served []Waiter
 }
 
@@ -51,7 +51,7 @@ func (s *scheduler) add(community tenant.ID) {
 	}
 }
 
-// hurry queues a batch that does not rest first, unless the last one failed.
+// hurry queues a batch that does not rest first, unless the last batch failed.
 func (s *scheduler) hurry(w Waiter) {
 	state := s.states[w.Community]
 	if state.backoff > 0 {
@@ -69,8 +69,9 @@ func release(waiters []Waiter) {
 	}
 }
 
-// take starts the batches that are due. If there are none, it returns when the next one will be, or
-// limit if that is earlier. A community that has failed is returned alone, in case its read is what fails.
+// take starts the batches that are due. If there are none, it returns when the next batch will be
+// due, or limit if that is earlier. A community that has failed is returned alone, in case its read
+// causes the failure.
 func (s *scheduler) take(now, limit time.Time) (taken []tenant.ID, next time.Time) {
 	next = limit
 	room := maxBusy - s.busy

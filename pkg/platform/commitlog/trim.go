@@ -13,8 +13,8 @@ import (
 const (
 	// summaryRetention lets fanout repair a gap in live delivery.
 	summaryRetention = 10 * time.Minute
-	// resumeRetention keeps what a resume needs: due reminders, and the ends of earlier epochs. It
-	// must be at least the TTL of the gateway's cursors.
+	// resumeRetention keeps the rows that a resume needs: due reminders, and the last positions of
+	// earlier epochs. It must be at least the TTL of the gateway's cursors.
 	resumeRetention = 30 * 24 * time.Hour
 	// catchUpTime keeps expired entries for a consumer whose cursor has moved this recently. A restore
 	// relies on it, because the backlog in an archive can have any age.

@@ -19,5 +19,5 @@
 //	group:"internal"  not a setting: the field gets its default, and only code can change it
 //
 // A struct, at any depth, may implement Validate() error to reject a configuration and Warnings()
-// []string to report a questionable one.
+// []string to report a questionable configuration.
 package config

@@ -34,7 +34,7 @@ const (
 	internalGroup = "internal"
 )
 
-// Section is a configuration struct that is parsed alongside the main one.
+// Section is a configuration struct that is parsed alongside the main struct.
 type Section struct {
 	// Config points to the struct.
 	Config any

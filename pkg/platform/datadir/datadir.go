@@ -130,7 +130,7 @@ func tryOpen(path string) (d *Dir, err error) {
 	return d, nil
 }
 
-// missingDirs returns path and those of its ancestors that do not exist, innermost first.
+// missingDirs returns path and its missing ancestors, innermost first.
 func missingDirs(path string) (dirs []string) {
 	for dir := path; ; dir = filepath.Dir(dir) {
 		if _, err := os.Lstat(dir); err == nil || dir == filepath.Dir(dir) {

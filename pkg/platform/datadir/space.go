@@ -10,7 +10,7 @@ const lowSpace = 2 << 30
 
 // Space describes a file system, in bytes.
 type Space struct {
-	// Free is what an unprivileged user can still write.
+	// Free is the number of bytes that an unprivileged user can still write.
 	Free  int64
 	Total int64
 }

@@ -27,7 +27,7 @@ import (
 )
 
 const (
-	// maxReaders limits the bodies being read plus the large ones waiting for a request slot.
+	// maxReaders limits the bodies being read plus the large bodies waiting for a request slot.
 	maxReaders = 256
 	// smallBody is the size up to which the server's connection limit bounds memory well enough, as it
 	// does for headers.
@@ -82,7 +82,7 @@ type Policy struct {
 // Both return ErrReplayed for a used token.
 type ClaimFunc func(tenant.ID, *nostr.Event) (confirm func(context.Context) (bool, error), err error)
 
-// EnterFunc blocks until a request may proceed. done is called when the request has ended.
+// EnterFunc blocks until a request may proceed. done is called when the request has finished.
 type EnterFunc func(context.Context, *Request) (done func(), err error)
 
 // Request is a request whose token and body have been verified.

@@ -47,7 +47,7 @@ type Caller struct {
 	Credential string `json:"credential,omitempty"`
 	// Session is the ID of the session that the request has, if it has one.
 	Session string `json:"session,omitempty"`
-	// Origin is that of the credential's writes, if Grant is set.
+	// Origin is the origin of the credential's writes, if Grant is set.
 	Origin origin.Origin `json:"origin,omitempty"`
 	// OverQuota is set if the route has the limit api.LiveEvents, and the request must send no event.
 	OverQuota bool `json:"over_quota,omitempty"`

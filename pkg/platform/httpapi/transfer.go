@@ -91,7 +91,7 @@ func (t *transfer) finish() {
 	t.stopUploadLocked()
 }
 
-// stopUploadLocked fails later Reads and gives a pending one a second to return. Interrupting it
+// stopUploadLocked fails later Reads and gives a pending Read a second to return. Interrupting it
 // immediately would break the body, which Linger still has to read.
 func (t *transfer) stopUploadLocked() {
 	if t.uploading && !t.finished {

@@ -291,9 +291,9 @@ func (g *Group) Drain(ctx context.Context) error {
 	return err
 }
 
-// drainMembers drains the running members in reverse order, giving each half of the remaining time
-// and the last one all of it. The first to drain gets the largest share because it serves clients,
-// and the others have little to do once it has finished.
+// drainMembers drains the running members in reverse order, giving each member half of the
+// remaining time, and the last member all of it. The first to drain gets the largest share because
+// it serves clients, and the others have little to do once it has finished.
 func (g *Group) drainMembers(ctx context.Context, members []*member) error {
 	deadline, _ := ctx.Deadline()
 	var drainers []*member

@@ -50,7 +50,7 @@ type Job struct {
 	Paused func() bool
 }
 
-// JobHook changes a job before it starts. ctx ends when the job must stop.
+// JobHook changes a job before it starts. ctx is canceled when the job must stop.
 type JobHook func(ctx context.Context, job Job) Job
 
 type jobHookKey struct{}

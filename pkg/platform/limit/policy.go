@@ -12,7 +12,8 @@ import (
 // one in its scope.
 type QuotaOwner struct {
 	Community tenant.ID
-	// Person is a user's key, or the owner's if an agent, token, workflow or webhook does the work.
+	// Person is a user's key, or the owner's key if an agent, token, workflow or webhook does the
+	// work.
 	Person nostr.PubKey
 	// Network is the client's IPv4 address, or the /64 of its IPv6 address.
 	Network netip.Prefix
@@ -86,9 +87,9 @@ type Cap struct {
 	// Reserve is the last part of Max, which only light users get. It keeps a few heavy users from taking
 	// everything together.
 	Reserve int64
-	// Light is the most that a light user holds in this scope, including the request. A quota owner must
-	// stay within every nonzero Light of the policy. If the policy sets no Light, nobody is a light
-	// user.
+	// Light is the most that a light user holds in this scope, including the request. A quota owner
+	// must stay within every nonzero Light of the policy. If the policy sets no Light, there are no
+	// light users.
 	Light int64
 	// Unit, if set, makes n units count as 1 + n/Unit toward this cap. One cap can then limit both the
 	// number and the size of requests.

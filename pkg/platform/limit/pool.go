@@ -7,9 +7,9 @@ import (
 	"go.opentelemetry.io/otel/metric"
 )
 
-// PreemptivePool is a non-blocking semaphore for slots that clients can hold for a long time. One client may
-// use all slots, but when none is free, a lighter user preempts the heaviest one. Locking everyone
-// out therefore takes as many identities as there are slots.
+// PreemptivePool is a non-blocking semaphore for slots that clients can hold for a long time. One
+// client may use all slots, but when none is free, a lighter user preempts the heaviest user.
+// Locking everyone out therefore takes as many identities as there are slots.
 //
 // A holder's load is the number of slots that its community holds, plus the number that its address
 // holds. Operations take time linear in the size, so keep pools small.

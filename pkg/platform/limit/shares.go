@@ -35,8 +35,8 @@ type account struct {
 	cap     *capState
 	key     QuotaOwner
 	permits int
-	// held counts the units in use. claimed also counts those of requests that wait at a later cap, so
-	// that a group has only its share of requests in that cap's queue.
+	// held counts the units in use. claimed also counts the units of requests that wait at a later
+	// cap, so that a group has only its share of requests in that cap's queue.
 	held, claimed int64
 	waiters       *Queue[*waiter] // nil until the first one
 }
@@ -144,7 +144,7 @@ func (s *Shares) Open(p QuotaOwner) *Permit {
 	return s.open(p)
 }
 
-// Grow adds n units to p, under the rules of TryAcquire. After a refusal, p holds what it held before.
+// Grow adds n units to p, under the rules of TryAcquire. After a refusal, p is unchanged.
 func (p *Permit) Grow(n int64) *Refusal {
 	p.shares.mu.Lock()
 	defer p.shares.mu.Unlock()
@@ -164,7 +164,8 @@ func (p *Permit) Release() {
 	p.close(len(p.claims))
 }
 
-// stop ends the wait. Unless w has passed all caps, it undoes w and returns the cap that blocked it.
+// stop cancels the wait. Unless w has passed all caps, it undoes w and returns the cap that blocked
+// it.
 func (w *waiter) stop() *capState {
 	w.shares.mu.Lock()
 	defer w.shares.mu.Unlock()
@@ -251,7 +252,7 @@ func (p *Permit) isLight(n int64) (light bool) {
 }
 
 // advance passes the caps that have room, starting at claims[passed], and returns the new number of
-// passed caps. After the last one, p holds its units.
+// passed caps. After the last cap, p holds its units.
 func (p *Permit) advance(passed int) int {
 	for ; passed < len(p.claims); passed++ {
 		c := p.claims[passed]

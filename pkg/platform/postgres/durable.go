@@ -57,7 +57,7 @@ func AwaitReplication(ctx context.Context, pool *pgxpool.Pool, epoch int64) erro
 
 // failUnreplicatedCommit is a notice handler. If a commit's wait for the standby is canceled, for
 // example by pg_cancel_backend, Postgres sends a warning and then reports success. A handler cannot
-// return an error, so this one discards the rest of the response and fails the next read.
+// return an error, so this handler discards the rest of the response and fails the next read.
 func failUnreplicatedCommit(conn *pgconn.PgConn, notice *pgconn.Notice) {
 	if notice.Routine == "SyncRepWaitForLSN" {
 		*conn.Frontend() = *pgproto3.NewFrontend(unreplicatedReader{}, conn.Conn())

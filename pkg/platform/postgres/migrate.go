@@ -99,8 +99,8 @@ func CheckRepaired(ctx context.Context, q Querier, community *tenant.ID) error {
 		"unarchived, and then upgrade", ErrUnrepaired, *hosts)
 }
 
-// upOneByOne has the session set up again for each migration, because RESET in an earlier one restores
-// the database's default.
+// upOneByOne sets up the session again for each migration, because RESET in an earlier migration
+// restores the database's default.
 func upOneByOne(ctx context.Context, p *goose.Provider) (err error) {
 	for err == nil {
 		_, err = p.UpByOne(ctx)
@@ -217,7 +217,7 @@ func SchemaVersion(ctx context.Context, q Querier) (version int64, err error) {
 }
 
 // checkOldestVersion returns ErrSchemaTooNew if the schema requires a program with later migrations
-// than this one's. A schema that records no requirement accepts every program.
+// than this program has. A schema that records no requirement accepts every program.
 func checkOldestVersion(ctx context.Context, q Querier) error {
 	var need int64
 	var release string

@@ -51,7 +51,7 @@ func (c *Config) Validate() error { return errors.Join(CheckURL(c.URL), config.C
 // password.
 func CheckURL(url config.Secret) error {
 	if _, err := pgx.ParseConfig(url.Reveal()); err != nil {
-		// pgx quotes the URL, and cannot find the password in a malformed one.
+		// pgx quotes the URL, and cannot find the password in a malformed URL.
 		if parse, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
 			parse.ConnString = url.String()
 		}

@@ -32,7 +32,8 @@ func commonSettings() Settings {
 	return Settings{"default_transaction_isolation": "read committed", "standard_conforming_strings": "on"}
 }
 
-// sessionSettings returns the settings of a pool for role, which is empty unless the pool is a service's.
+// sessionSettings returns the settings of a pool for role, which is empty unless the pool belongs
+// to a service.
 func (c *Config) sessionSettings(role string) Settings {
 	ms := func(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 	s := Settings{

@@ -16,7 +16,7 @@ import (
 const (
 	// riverMigration is the number under which every release has recorded River's tables.
 	riverMigration = 111
-	// riverSchemaVersion pins River's schema. If a River upgrade needs a newer one, add a step.
+	// riverSchemaVersion pins River's schema. If a River upgrade needs a newer schema, add a step.
 	riverSchemaVersion = 8
 )
 

@@ -87,7 +87,7 @@ func (q *peer) reinstate() {
 	}
 }
 
-// run watches the replica until the peer's context ends.
+// run watches the replica until the peer's context is canceled.
 func (q *peer) run() {
 	defer func() {
 		q.cancel()
@@ -193,8 +193,8 @@ func (q *peer) awaitSilence(ctx context.Context, pings chan<- struct{}) bool {
 	return false
 }
 
-// isNeeded reports whether anything waits for the replica: a call, a stream, an HTTP request to its service, or
-// the decision whether it can replace a silent one.
+// isNeeded reports whether anything waits for the replica: a call, a stream, an HTTP request to its
+// service, or the decision whether it can replace a silent replica.
 func (q *peer) isNeeded() bool {
 	return q.owner.requests.Load() > 0 || q.waiters.anyWaiting() || q.owner.hasSuspect()
 }

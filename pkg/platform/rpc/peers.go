@@ -24,7 +24,8 @@ type PeersConfig struct {
 
 	// PingInterval is how long a connection may be quiet before the replica is pinged.
 	PingInterval time.Duration `default:"250ms" group:"internal"`
-	// PingTimeout is the silence after which a replica is considered down, if another one responds.
+	// PingTimeout is the silence after which a replica is considered down, if another replica
+	// responds.
 	PingTimeout time.Duration `default:"1500ms" group:"internal"`
 	// ResolveInterval is the interval between DNS lookups of dns:/// targets.
 	ResolveInterval time.Duration `default:"2s" group:"internal"`

@@ -22,8 +22,8 @@ type WaitMeter struct {
 	measured  bool
 }
 
-// Wait returns the wait of a request whose response has just arrived. workNanos is the server's report
-// of its work. It is 0 if there is none, as from an older version, and then so is the result.
+// Wait returns the wait of a request whose response has just arrived. workNanos is the server's
+// report of its work. If the server reported no work, workNanos and the result are 0.
 func (m *WaitMeter) Wait(sent time.Time, workNanos int64) time.Duration {
 	if workNanos == 0 {
 		return 0

@@ -28,7 +28,8 @@ var proxyPorts = map[string]string{"http": "80", "https": "443"}
 // proxyFunc returns the proxy for a URL, or nil for a direct connection.
 type proxyFunc func(*url.URL) (*url.URL, error)
 
-// readEnvironment validates the proxy and CA settings, because the standard library ignores invalid ones.
+// readEnvironment validates the proxy and CA settings, because the standard library ignores invalid
+// settings.
 func readEnvironment() (proxyFunc, error) {
 	if _, err := proxies(); err != nil {
 		return nil, err

@@ -47,8 +47,8 @@ type Config struct {
 	Allow []string
 	// AllowFlag is the setting that Allow comes from. Errors name it.
 	AllowFlag string
-	// VendorDomains lists domains whose DNS records no user can change. A proxy is given their hosts by
-	// name, including those of subdomains.
+	// VendorDomains lists domains whose DNS records no user can change. A proxy is given their hosts
+	// by name, including the hosts of subdomains.
 	VendorDomains []string
 }
 

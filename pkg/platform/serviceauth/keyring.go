@@ -39,7 +39,7 @@ func randomKey() string { return rand.Text() + rand.Text() }
 // KeyFile returns the path of a key in a directory managed by LoadKeyring.
 func KeyFile(dir, name string) string { return filepath.Join(dir, name+keySuffix) }
 
-// LoadKeyring reads all key files in dir and creates the named ones that are missing. It never
+// LoadKeyring reads all key files in dir and creates the named keys that are missing. It never
 // overwrites a key.
 func LoadKeyring(dir string, names ...string) (Keyring, error) {
 	entries, err := os.ReadDir(dir)

@@ -44,7 +44,7 @@ func (c *Credentials) Handshake(ctx context.Context, conn net.Conn, service stri
 }
 
 // loadTLS reads the certificate files. Connections are long-lived, so reading the files for each
-// one is cheap, and renewed certificates need no restart.
+// connection is cheap, and renewed certificates need no restart.
 func (c *Credentials) loadTLS() (*tls.Config, error) {
 	pem, err := os.ReadFile(c.cfg.TLSCA)
 	if err != nil {

@@ -151,7 +151,7 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// wait counts a read or write that starts or ends. Both are progress, because an HTTP client is
+// wait counts a read or write that starts or finishes. Both are progress, because an HTTP client is
 // already reading while it sends a long request.
 func (c *conn) wait(delta int) {
 	c.mu.Lock()
@@ -164,7 +164,7 @@ func (c *conn) wait(delta int) {
 	}
 }
 
-// abort fails the calls that are in progress and all later ones.
+// abort fails the calls that are in progress and all later calls.
 func (c *conn) abort() {
 	c.aborted.Store(true)
 	_ = c.Conn.Close() // it may be closed already

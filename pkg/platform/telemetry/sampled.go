@@ -8,8 +8,8 @@ import (
 )
 
 // Sampled returns a logger that writes each combination of level and message at most once per
-// interval. The "suppressed" attribute counts the records dropped since the last one. It tracks up
-// to 1,000 combinations and does not sample any beyond that.
+// interval. The "suppressed" attribute counts the records dropped since the last written record. It
+// tracks up to 1,000 combinations and does not sample any beyond that.
 func Sampled(log *slog.Logger, interval time.Duration) *slog.Logger {
 	return SampledIf(log, interval, func(slog.Level) bool { return true })
 }

@@ -43,7 +43,7 @@ type Header struct {
 	Omitted Frontier `json:"omitted"`
 }
 
-// VerifyOptions holds what the verifier knows independently of the export.
+// VerifyOptions holds the facts that the verifier knows independently of the export.
 type VerifyOptions struct {
 	// Trusted is a checkpoint that was saved earlier. The export must extend it and have the same key.
 	// If it is nil, an export that was rewritten and signed with any key passes.

@@ -120,9 +120,9 @@ func ChannelNames(ctx context.Context, c *sdk.Client, ids ...string) (map[string
 
 // User returns the only user whom text names. Text that satisfies [IsShortID] is the start of a
 // key. Other text is a case-insensitive [sdk.Profile.Label], with an optional "@". Other profile
-// fields do not count, because nobody would notice a false claim in them. Keys are taken from
-// profiles, the member list and the latest events. The errors are those of [Channel]. Users choose
-// their own names, so a name proves nothing about who has it.
+// fields do not count, because users would not notice a false claim in them. Keys are taken from
+// profiles, the member list and the latest events. The errors are the same as for [Channel]. Users
+// choose their own names, so a name proves nothing about who has it.
 func User(ctx context.Context, c *sdk.Client, text string) (nostr.PubKey, error) {
 	wanted := strings.TrimPrefix(text, "@")
 	users, err := candidates(ctx, c, wanted)
@@ -198,7 +198,7 @@ func candidates(ctx context.Context, c *sdk.Client, name string) (users []api.Us
 }
 
 // current exchanges the replaced keys among matches for their replacements. It drops unclaimed
-// imported authors, unless nobody else matches.
+// imported authors, unless there is no other match.
 func current(ctx context.Context, c *sdk.Client, matches map[nostr.PubKey]string) (map[nostr.PubKey]string, error) {
 	retired, err := c.RetiredKeys(ctx, slices.Collect(maps.Keys(matches))...)
 	people := map[nostr.PubKey]string{}
@@ -240,7 +240,7 @@ func activeKeys(ctx context.Context, c *sdk.Client) ([]nostr.PubKey, error) {
 }
 
 // Event returns the only readable event whose ID starts with prefix, which must satisfy
-// [IsShortID]. The errors are those of [Channel].
+// [IsShortID]. The errors are the same as for [Channel].
 func Event(ctx context.Context, c *sdk.Client, prefix string) (nostr.ID, error) {
 	response, err := api.CompleteID.Call(ctx, c, api.IDPrefix{Prefix: prefix})
 	if err != nil {

@@ -1,4 +1,4 @@
 // Package channelmodel is a sequential, in-memory model of the NIP-29 channel commands. Property
-// tests generate commands from it and compare the relay's behavior with the model's. It is written
-// from the documentation and shares no code with the services.
+// tests generate commands from it and compare the relay's behavior with the model's behavior. It is
+// written from the documentation and shares no code with the services.
 package channelmodel

@@ -42,7 +42,7 @@ type Proxy struct {
 	links   map[*link]func() // open connections and their cancel functions
 }
 
-// New calls Listen and closes the proxy when the test ends.
+// New calls Listen and closes the proxy when the test finishes.
 func New(tb testing.TB, target string) *Proxy {
 	tb.Helper()
 	p, err := Listen(tb.Context(), target)
@@ -103,7 +103,7 @@ func (p *Proxy) Delay(d time.Duration) {
 	p.delay = d
 }
 
-// Cut resets all existing connections, and all new ones until Heal is called.
+// Cut resets all existing connections, and all new connections until Heal is called.
 func (p *Proxy) Cut() {
 	p.setMode(cut)
 	p.Reset()

@@ -16,7 +16,8 @@ func RecoveryCode(tb testing.TB, name, host string, at time.Time) string {
 	return base64.RawURLEncoding.EncodeToString(Raw(consent))
 }
 
-// Recovery returns the tags of a kind 9035 request that replaces the key of old with that of successor.
+// Recovery returns the tags of a kind 9035 request that replaces the key of old with the key of
+// successor.
 func Recovery(tb testing.TB, old, successor, host string) []Option {
 	tb.Helper()
 	return []Option{

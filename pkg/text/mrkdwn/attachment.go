@@ -53,7 +53,7 @@ func (p *parser) sharedFile(f jsonvalue.Value) tree {
 // namedColors holds the names that Slack accepts for an attachment's color.
 var namedColors = map[string]string{"good": "🟢", "warning": "🟡", "danger": "🔴"}
 
-// hues holds the colored circles, each with the hue at which the next one starts, in degrees.
+// hues holds the colored circles, each with the hue at which the next circle starts, in degrees.
 var hues = []struct {
 	end  float64
 	sign string

@@ -17,8 +17,8 @@ import (
 // allows 40,000 characters.
 const maxSourceBytes = 256 << 10
 
-// Converter converts messages. Mentions become plain text, which notifies nobody. The zero value
-// writes each with its label or else its ID. Text beyond 256 KiB is cut off.
+// Converter converts messages. Mentions become plain text, which causes no notification. The zero
+// value writes each mention with its label or else its ID. Text beyond 256 KiB is cut off.
 type Converter struct {
 	// User and Channel, if set, are called for each mention. They return the name to write, or "" for
 	// the default. label is the name that the message gives, if any.
@@ -74,7 +74,7 @@ type parser struct {
 	lostElement bool
 	// room is the number of bytes left of maxSourceBytes.
 	room int
-	// depth is the number of blocks that enclose the current one.
+	// depth is the number of blocks that enclose the current block.
 	depth int
 }
 

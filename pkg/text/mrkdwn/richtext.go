@@ -30,7 +30,7 @@ func isQuoted(part jsonvalue.Value) bool {
 	return part.Text("type") == "rich_text_quote" || number(part, "border") > 0
 }
 
-// richText parses a rich_text block, which is what Slack's editor produces.
+// richText parses a rich_text block, which is the output of Slack's editor.
 func (p *parser) richText(b jsonvalue.Value) (blocks tree) {
 	for parts := b.List("elements"); len(parts) > 0; {
 		quoted := isQuoted(parts[0])

@@ -33,7 +33,8 @@ var (
 	quoteMarker = regexp.MustCompile(`^(?:((?:>|&gt;){3})|>|&gt;) ?`)
 )
 
-// markers holds the delimiters of emphasis. Slack has no double ones, but some senders use Markdown's.
+// markers holds the delimiters of emphasis. Slack has no double delimiters, but some senders use
+// the double delimiters of Markdown.
 var markers = map[string]markdown.Style{
 	"*": markdown.Strong, "**": markdown.Strong, "_": markdown.Emphasis,
 	"~": markdown.Strikethrough, "~~": markdown.Strikethrough,

@@ -1,7 +1,7 @@
 // Package replicas tells the replicas of a service about each other, and divides work among them.
 //
-// The division only saves effort. Replicas can disagree for a few seconds, and without NATS each one
-// considers itself alone, so work must stay correct if several replicas do it.
+// The division only saves effort. Replicas can disagree for a few seconds, and without NATS each
+// replica considers itself alone, so work must stay correct if several replicas do it.
 package replicas
 
 import (
@@ -29,7 +29,7 @@ const (
 	maxReplicas = 1024
 )
 
-// Load is what a gateway reports about itself. Other services report the zero value.
+// Load is the load that a gateway reports. Other services report the zero value.
 type Load struct {
 	// Connections is the number of open WebSockets.
 	Connections int `json:"connections,omitempty"`
@@ -145,7 +145,7 @@ func (s *Set) Rank() (index, count int) {
 	return index, len(others) + 1
 }
 
-// Owns reports whether this replica is the preferred one for a community.
+// Owns reports whether this replica is the preferred replica for a community.
 func (s *Set) Owns(community tenant.ID) bool {
 	if s == nil {
 		return true

@@ -51,10 +51,10 @@ type Binaries struct {
 // Command returns the path of the named program, such as pg_dump.
 func (b Binaries) Command(name string) string { return filepath.Join(b.Dir, name) }
 
-// Find returns the supported installations in order of preference: the one on the PATH, the one
-// reported by pg_config, and then those in standard locations, newest first. It returns
-// ErrNoBinaries if there are none. It ignores the build that Start downloads, which has no client
-// programs.
+// Find returns the supported installations in order of preference: the installation on the PATH,
+// the installation that pg_config reports, and then the installations in standard locations, newest
+// first. It returns ErrNoBinaries if there are none. It ignores the build that Start downloads,
+// which has no client programs.
 func Find(ctx context.Context) ([]Binaries, error) {
 	var dirs []string
 	if path, err := exec.LookPath("postgres"); err == nil {
@@ -131,7 +131,7 @@ func majorVersion(ctx context.Context, path string) (int, error) {
 }
 
 // choose returns the installation to use for a data directory of the given major version, or the
-// preferred one when there is no data yet (0).
+// preferred installation when there is no data yet (0).
 func choose(installed []Binaries, dataMajor int, dataDir string) (Binaries, error) {
 	if dataMajor == 0 {
 		return installed[0], nil

@@ -75,7 +75,7 @@ func checkPinned(ctx context.Context, dir string) (Binaries, error) {
 		err, remedy, pinnedMajor, installHelp)
 }
 
-// needsPinned reports whether the pinned build is the only one that can run the data directory.
+// needsPinned reports whether the pinned build is the only build that can run the data directory.
 func needsPinned(installed []Binaries, dataMajor int) bool {
 	if dataMajor == 0 {
 		return len(installed) == 0

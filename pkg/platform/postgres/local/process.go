@@ -19,12 +19,12 @@ const (
 	tailLines = 20
 	// maxLine is the length in bytes at which log lines are truncated.
 	maxLine = 4 << 10
-	// logDrainTimeout is how long the log is read after the server has ended.
+	// logDrainTimeout is how long the log is read after the server has exited.
 	logDrainTimeout = 5 * time.Second
 )
 
-// routineMessages have the severity FATAL because they end a session, but they need no attention.
-// They follow a canceled query or a shutdown.
+// routineMessages have the severity FATAL because they terminate a session, but they need no
+// attention. They follow a canceled query or a shutdown.
 var routineMessages = []string{
 	"connection to client lost",
 	"terminating autovacuum process due to administrator command",

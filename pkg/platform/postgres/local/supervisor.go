@@ -18,7 +18,7 @@ const (
 	stableUptime = 10 * time.Second
 	// maxCrashes is the number of consecutive crashes after which the server is still restarted.
 	maxCrashes = 5
-	// minFreeSpace is what crash recovery needs, in bytes: two WAL segments.
+	// minFreeSpace is the disk space that crash recovery needs, in bytes: two WAL segments.
 	minFreeSpace = 32 << 20
 )
 

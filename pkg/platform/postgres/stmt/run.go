@@ -101,7 +101,8 @@ func (c Command) first(row any) reader {
 	}
 }
 
-// Rows is a [Command] that returns rows of type R. If R points to a struct, each row is a new one.
+// Rows is a [Command] that returns rows of type R. If R points to a struct, each row is a newly
+// allocated struct.
 type Rows[R any] struct{ Command }
 
 // One returns the first row, or pgx.ErrNoRows.

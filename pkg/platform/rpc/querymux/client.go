@@ -149,7 +149,7 @@ func (c *Client) unregister(st *clientStream, id uint64, done bool) {
 	}
 }
 
-// run owns a stream until it ends.
+// run owns a stream until the stream closes.
 func (c *Client) run(ctx context.Context, conn *grpc.ClientConn, st *clientStream) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -207,7 +207,8 @@ func (st *clientStream) write(stream searchv1.SearchService_RunQueriesClient) {
 	}
 }
 
-// enqueue queues m unless the stream or ctx ends, which next then reports.
+// enqueue queues m unless the stream is closed or ctx is done. In that case, next reports the
+// error.
 func (st *clientStream) enqueue(ctx context.Context, m *searchv1.RunQueriesRequest) {
 	select {
 	case st.outgoing <- m:
@@ -216,7 +217,8 @@ func (st *clientStream) enqueue(ctx context.Context, m *searchv1.RunQueriesReque
 	}
 }
 
-// next waits for a query's next message. Those that arrived before the stream ended still count.
+// next waits for a query's next message. Messages that arrived before the stream closed are still
+// returned.
 func (st *clientStream) next(
 	ctx context.Context, responses <-chan *searchv1.RunQueriesResponse,
 ) (*searchv1.RunQueriesResponse, error) {

@@ -6,7 +6,7 @@
 // only its own query.
 //
 // A draining server rejects new queries with fault.Overloaded, so that they are retried on another
-// replica. It ends the stream once the others have finished.
+// replica. It closes the stream once the other queries have finished.
 package querymux
 
 const (

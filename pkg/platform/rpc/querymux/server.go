@@ -28,8 +28,8 @@ var errDraining = fault.New(fault.Overloaded, "shutting down, try another replic
 // canceled or has timed out.
 type SendFunc func(*searchv1.QueryResponse) error
 
-// Handler runs one query. It passes its responses to send, except that it may return the last one,
-// which saves a message. It is called concurrently.
+// Handler runs one query. It passes its responses to send, except that it may return the last
+// response, which saves a message. It is called concurrently.
 type Handler func(ctx context.Context, req *searchv1.QueryRequest, send SendFunc) (*searchv1.QueryResponse, error)
 
 // Server is the search end of the streams.
@@ -86,7 +86,7 @@ type serverStream struct {
 
 type serverQuery struct {
 	cancel context.CancelFunc
-	// unacknowledged has an element for each response in the window.
+	// unacknowledged holds an element for each response in the window.
 	unacknowledged chan struct{}
 	started        time.Time
 	waited         atomic.Int64 // nanoseconds; see NoteWait
@@ -98,8 +98,8 @@ func (q *serverQuery) workNanos() int64 {
 
 type queryKey struct{}
 
-// NoteWait says that a Handler has waited for capacity that all clients share, which is not work on its
-// query. It does nothing unless ctx derives from a Handler's.
+// NoteWait records that a Handler has waited for capacity that all clients share, which is not work
+// on its query. It does nothing unless ctx derives from a Handler's context.
 func NoteWait(ctx context.Context, wait time.Duration) {
 	if q, ok := ctx.Value(queryKey{}).(*serverQuery); ok {
 		q.waited.Add(int64(wait))
@@ -130,7 +130,7 @@ func (st *serverStream) receive(ctx context.Context) error {
 	}
 }
 
-// control applies a cancellation or an acknowledgment. The query may have ended.
+// control applies a cancellation or an acknowledgment. The query may have finished.
 func (st *serverStream) control(m *searchv1.RunQueriesRequest) {
 	st.mu.Lock()
 	q := st.queries[m.GetId()]
@@ -180,7 +180,7 @@ func (st *serverStream) start(ctx context.Context, m *searchv1.RunQueriesRequest
 	return nil
 }
 
-// work runs job and then further ones. Reusing a goroutine saves growing a stack for each query.
+// work runs job and then further jobs. Reusing a goroutine saves growing a stack for each query.
 func (st *serverStream) work(ctx context.Context, job func()) {
 	for {
 		job()
