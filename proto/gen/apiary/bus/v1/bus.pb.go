@@ -108,7 +108,7 @@ func (x *LogBatch) GetAccessChanges() []*AccessChange {
 type AccessChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// history_id is the database history that the version belongs to.
-	HistoryId int64 `protobuf:"fixed64,1,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
+	Epoch int64 `protobuf:"fixed64,1,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
 	// channel_id is the surrogate key of the channel, or 0 for a version of the community.
 	ChannelId int64 `protobuf:"varint,2,opt,name=channel_id,json=channelId,proto3" json:"channel_id,omitempty"`
 	// acl_version is the new version.
@@ -150,9 +150,9 @@ func (*AccessChange) Descriptor() ([]byte, []int) {
 	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{1}
 }
 
-func (x *AccessChange) GetHistoryId() int64 {
+func (x *AccessChange) GetEpoch() int64 {
 	if x != nil {
-		return x.HistoryId
+		return x.Epoch
 	}
 	return 0
 }

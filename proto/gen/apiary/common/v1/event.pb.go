@@ -65,7 +65,7 @@ type Header struct {
 	AuthorizedAt int64 `protobuf:"varint,16,opt,name=authorized_at,json=authorizedAt,proto3" json:"authorized_at,omitempty"`
 	// The database history that the ACL versions belong to. It changes when Postgres restarts, fails
 	// over or is restored. Versions from different histories are not comparable.
-	HistoryId     int64 `protobuf:"fixed64,17,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
+	Epoch         int64 `protobuf:"fixed64,17,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -198,9 +198,9 @@ func (x *Header) GetAuthorizedAt() int64 {
 	return 0
 }
 
-func (x *Header) GetHistoryId() int64 {
+func (x *Header) GetEpoch() int64 {
 	if x != nil {
-		return x.HistoryId
+		return x.Epoch
 	}
 	return 0
 }
@@ -313,7 +313,7 @@ type Position struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// history is the database history in which seq was assigned. Numbers of different histories are
 	// not comparable.
-	History int64 `protobuf:"fixed64,1,opt,name=history,proto3" json:"history,omitempty"`
+	Epoch int64 `protobuf:"fixed64,1,opt,name=history,proto3" json:"history,omitempty"`
 	// seq is the number of the last entry before this point, or 0 at the start of the log.
 	Seq           int64 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -350,9 +350,9 @@ func (*Position) Descriptor() ([]byte, []int) {
 	return file_apiary_common_v1_event_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *Position) GetHistory() int64 {
+func (x *Position) GetEpoch() int64 {
 	if x != nil {
-		return x.History
+		return x.Epoch
 	}
 	return 0
 }

@@ -545,7 +545,7 @@ type Delivery struct {
 	// envelope is the event.
 	Envelope *v1.Envelope `protobuf:"bytes,2,opt,name=envelope,proto3" json:"envelope,omitempty"`
 	// history and the header's seq form the event's position, unless the event is ephemeral.
-	History       int64 `protobuf:"fixed64,3,opt,name=history,proto3" json:"history,omitempty"`
+	Epoch         int64 `protobuf:"fixed64,3,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -594,9 +594,9 @@ func (x *Delivery) GetEnvelope() *v1.Envelope {
 	return nil
 }
 
-func (x *Delivery) GetHistory() int64 {
+func (x *Delivery) GetEpoch() int64 {
 	if x != nil {
-		return x.History
+		return x.Epoch
 	}
 	return 0
 }

@@ -1275,8 +1275,8 @@ func (x *ChannelCheck) GetKey() uint32 {
 	return 0
 }
 
-// ChannelVerdict answers a ChannelCheck. It expires with the key's valid_until.
-type ChannelVerdict struct {
+// ChannelPermission answers a ChannelCheck. It expires with the key's valid_until.
+type ChannelPermission struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// allowed reports whether the key can read the channel.
 	Allowed bool `protobuf:"varint,1,opt,name=allowed,proto3" json:"allowed,omitempty"`
@@ -1288,20 +1288,20 @@ type ChannelVerdict struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ChannelVerdict) Reset() {
-	*x = ChannelVerdict{}
+func (x *ChannelPermission) Reset() {
+	*x = ChannelPermission{}
 	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ChannelVerdict) String() string {
+func (x *ChannelPermission) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ChannelVerdict) ProtoMessage() {}
+func (*ChannelPermission) ProtoMessage() {}
 
-func (x *ChannelVerdict) ProtoReflect() protoreflect.Message {
+func (x *ChannelPermission) ProtoReflect() protoreflect.Message {
 	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1313,26 +1313,26 @@ func (x *ChannelVerdict) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ChannelVerdict.ProtoReflect.Descriptor instead.
-func (*ChannelVerdict) Descriptor() ([]byte, []int) {
+// Deprecated: Use ChannelPermission.ProtoReflect.Descriptor instead.
+func (*ChannelPermission) Descriptor() ([]byte, []int) {
 	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{15}
 }
 
-func (x *ChannelVerdict) GetAllowed() bool {
+func (x *ChannelPermission) GetAllowed() bool {
 	if x != nil {
 		return x.Allowed
 	}
 	return false
 }
 
-func (x *ChannelVerdict) GetChannelId() int64 {
+func (x *ChannelPermission) GetChannelId() int64 {
 	if x != nil {
 		return x.ChannelId
 	}
 	return 0
 }
 
-func (x *ChannelVerdict) GetAclVersion() uint64 {
+func (x *ChannelPermission) GetAclVersion() uint64 {
 	if x != nil {
 		return x.AclVersion
 	}
@@ -1364,7 +1364,7 @@ type CheckAccessResponse struct {
 	// clock; 0 means no expiry.
 	ValidUntil []int64 `protobuf:"varint,8,rep,packed,name=valid_until,json=validUntil,proto3" json:"valid_until,omitempty"`
 	// The database history that the ACL versions belong to. See Header.history_id.
-	HistoryId int64 `protobuf:"fixed64,9,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
+	Epoch int64 `protobuf:"fixed64,9,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
 	// guests lists the requested keys that are guests. On the global topic, an allowed guest can read
 	// only some events. See package access.
 	Guests []*Guest `protobuf:"bytes,10,rep,name=guests,proto3" json:"guests,omitempty"`
@@ -1375,9 +1375,9 @@ type CheckAccessResponse struct {
 	Lapsed [][]byte `protobuf:"bytes,12,rep,name=lapsed,proto3" json:"lapsed,omitempty"`
 	// channel_verdicts has one entry per channel check, in request order. A replica of an earlier
 	// release leaves it empty.
-	ChannelVerdicts []*ChannelVerdict `protobuf:"bytes,13,rep,name=channel_verdicts,json=channelVerdicts,proto3" json:"channel_verdicts,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	ChannelPermissions []*ChannelPermission `protobuf:"bytes,13,rep,name=channel_verdicts,json=channelVerdicts,proto3" json:"channel_verdicts,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *CheckAccessResponse) Reset() {
@@ -1466,9 +1466,9 @@ func (x *CheckAccessResponse) GetValidUntil() []int64 {
 	return nil
 }
 
-func (x *CheckAccessResponse) GetHistoryId() int64 {
+func (x *CheckAccessResponse) GetEpoch() int64 {
 	if x != nil {
-		return x.HistoryId
+		return x.Epoch
 	}
 	return 0
 }
@@ -1494,9 +1494,9 @@ func (x *CheckAccessResponse) GetLapsed() [][]byte {
 	return nil
 }
 
-func (x *CheckAccessResponse) GetChannelVerdicts() []*ChannelVerdict {
+func (x *CheckAccessResponse) GetChannelPermissions() []*ChannelPermission {
 	if x != nil {
-		return x.ChannelVerdicts
+		return x.ChannelPermissions
 	}
 	return nil
 }
@@ -1800,7 +1800,7 @@ var file_apiary_search_v1_search_proto_goTypes = []any{
 	(*ResolveNameResponse)(nil),      // 13: apiary.search.v1.ResolveNameResponse
 	(*CheckAccessRequest)(nil),       // 14: apiary.search.v1.CheckAccessRequest
 	(*ChannelCheck)(nil),             // 15: apiary.search.v1.ChannelCheck
-	(*ChannelVerdict)(nil),           // 16: apiary.search.v1.ChannelVerdict
+	(*ChannelPermission)(nil),        // 16: apiary.search.v1.ChannelPermission
 	(*CheckAccessResponse)(nil),      // 17: apiary.search.v1.CheckAccessResponse
 	(*Guest)(nil),                    // 18: apiary.search.v1.Guest
 	(*Agent)(nil),                    // 19: apiary.search.v1.Agent
@@ -1832,7 +1832,7 @@ var file_apiary_search_v1_search_proto_depIdxs = []int32{
 	15, // 13: apiary.search.v1.CheckAccessRequest.channel_checks:type_name -> apiary.search.v1.ChannelCheck
 	19, // 14: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
 	18, // 15: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
-	16, // 16: apiary.search.v1.CheckAccessResponse.channel_verdicts:type_name -> apiary.search.v1.ChannelVerdict
+	16, // 16: apiary.search.v1.CheckAccessResponse.channel_verdicts:type_name -> apiary.search.v1.ChannelPermission
 	1,  // 17: apiary.search.v1.SearchService.RunQueries:input_type -> apiary.search.v1.RunQueriesRequest
 	24, // 18: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
 	25, // 19: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
