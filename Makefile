@@ -176,7 +176,7 @@ gen: $(TOOLS_STAMP) ## Regenerate protobuf code, API files and reference pages
 	@cd proto && rm -rf gen && buf generate
 	@$(MAKE) gen-api doc
 
-gen-api: $(API_MODULES) ## Regenerate the OpenAPI file and the web app's API types from pkg/api
+gen-api: $(API_MODULES) ## Regenerate the OpenAPI file, and the API types and kinds of the web app
 	@go run ./tools/gen/genapi
 	@npm --silent --prefix tools/dev/openapi run generate
 

@@ -21,11 +21,7 @@ const approvalDelay = 3;
 /** Creates Pilot and Scout. Both are in a private channel too, which they cannot read from the others. */
 export async function addAgents(owner: Client, channels: string[]): Promise<Agent[]> {
   await owner.publish(Kind.CreateChannel, { h: "security", name: "security", visibility: "private" });
-  await owner.publish(
-    Kind.Message,
-    { h: "security" },
-    "Confidential: the audit found that retries overflow.",
-  );
+  await owner.publish(Kind.Chat, { h: "security" }, "Confidential: the audit found that retries overflow.");
   const agents = [];
   for (const [name, job] of Object.entries(jobs)) {
     const instructions = `This demo agent follows a script, and has no model. ${job}`;
@@ -65,7 +61,7 @@ export function approveRequests(owner: Client) {
     for (const card of await owner.post<Event[]>("/query", [{ ...filter, limit: 20 }])) {
       if (!tagValue(card, "agent") || decided.has(card.id)) continue;
       decided.add(card.id);
-      await owner.publish(Kind.Approve, { d: tagValue(card, "d") });
+      await owner.publish(Kind.GrantApproval, { d: tagValue(card, "d") });
     }
   };
   // A card can expire first, and the relay can stop.

@@ -45,7 +45,7 @@ export class Client {
       ["method", "GET"],
       ["nonce", randomUUID()],
     ];
-    return this.send("GET", path, "", this.sign(Kind.HttpAuth, tags));
+    return this.send("GET", path, "", this.sign(Kind.HTTPAuth, tags));
   }
 
   post<T>(path: string, data: unknown): Promise<T> {
@@ -68,7 +68,7 @@ export class Client {
       ["payload", sha256(body)],
       ["nonce", randomUUID()],
     ];
-    return this.send(method, path, body, this.sign(Kind.HttpAuth, tags));
+    return this.send(method, path, body, this.sign(Kind.HTTPAuth, tags));
   }
 
   /** Posts to an incoming webhook of this community. */
@@ -91,7 +91,7 @@ export class Client {
   /** Uploads a file and returns the values of its imeta tag. */
   async upload(filename: string, data: string | Buffer): Promise<string[]> {
     const token = this.sign(
-      Kind.MediaAuth,
+      Kind.BlossomAuth,
       [
         ["t", "upload"],
         ["x", sha256(data)],
@@ -116,8 +116,8 @@ export class Client {
   /** Creates a user with a profile and adds it to the community. */
   async addMember(name: string, about = "", role = "member"): Promise<Client> {
     const member = new Client(this.origin);
-    await this.publish(Kind.AddMember, { p: member.pubkey, role });
-    await member.publish(Kind.Profile, {}, JSON.stringify({ name, about }));
+    await this.publish(Kind.RelayAddMember, { p: member.pubkey, role });
+    await member.publish(Kind.Metadata, {}, JSON.stringify({ name, about }));
     return member;
   }
 }

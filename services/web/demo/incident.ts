@@ -59,9 +59,13 @@ export async function seedIncident(owner: Client, approver: Client) {
   const { url } = await owner.post<{ url: string }>("/api/webhooks", { channel: h, name: "Alertmanager" });
   await owner.publish(Kind.Workflow, { d: randomUUID(), h }, triageWorkflow);
   await owner.callWebhook(url, notification("firing"));
-  await awaitEvent(owner, Kind.Message, "I propose");
+  await awaitEvent(owner, Kind.Chat, "I propose");
   const approval = await awaitEvent(owner, Kind.ApprovalRequested, "Apply the fix");
-  await approver.publish(Kind.Approve, { d: tagValue(approval, "d") }, "Checked the receipt. Go ahead.");
-  await awaitEvent(owner, Kind.Message, "The queue went");
+  await approver.publish(
+    Kind.GrantApproval,
+    { d: tagValue(approval, "d") },
+    "Checked the receipt. Go ahead.",
+  );
+  await awaitEvent(owner, Kind.Chat, "The queue went");
   await owner.callWebhook(url, notification("resolved"));
 }

@@ -40,19 +40,19 @@ try {
   ownerLink = execFileSync("bin/apiary", invite, { cwd: repositoryRoot, encoding: "utf8" }).trim();
   const team = await seed(owner);
   // An agent starts in this repository for every asker only if Tomás is an admin of its channel.
-  await owner.publish(Kind.AddToChannel, { h: "engineering", p: team.tomas.pubkey, role: "admin" });
+  await owner.publish(Kind.PutUser, { h: "engineering", p: team.tomas.pubkey, role: "admin" });
   push(team.tomas, `/git/${team.tomas.pubkey}/checkout`, checkout, ["main", "fix/jitter"]);
   const agents = await addAgents(owner, [...channels, "random"]);
   harnesses = agents.map((agent) => runAgent(agent, origin, `${relay.data}/agents`, pauseMs));
   approveRequests(owner);
   await owner.publish(
-    Kind.Message,
+    Kind.Chat,
     { h: "engineering" },
     "In this demo, Pilot and Scout follow a **script** instead of a model. Their tools and permissions are real.",
   );
-  await team.tomas.publish(Kind.Message, { h: "engineering", p: agents[0]?.pubkey ?? "" }, request);
+  await team.tomas.publish(Kind.Chat, { h: "engineering", p: agents[0]?.pubkey ?? "" }, request);
   await seedIncident(owner, team.priya);
-  await awaitEvent(owner, Kind.Message, "ready to merge");
+  await awaitEvent(owner, Kind.Chat, "ready to merge");
   await owner.patch("/api/settings", { default_channels: channels });
 } catch (error) {
   await stop();

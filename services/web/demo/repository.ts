@@ -32,7 +32,7 @@ function script({ branch, from, author, message, files }: Commit, time: number):
 /** Creates the commits, and then makes one push for each list of refspecs. */
 export function push(user: Client, repositoryPath: string, commits: Commit[], ...pushes: string[][]) {
   const { host, port } = new URL(user.origin);
-  const token = user.sign(Kind.HttpAuth, [
+  const token = user.sign(Kind.HTTPAuth, [
     ["u", user.origin + repositoryPath],
     ["method", "GET"],
   ]);

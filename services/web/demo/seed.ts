@@ -82,13 +82,13 @@ Run \`deploy checkout 2.3.9\`, and post in #incidents.
 
 /** Adds a repository, a diff, a canvas and a forum. */
 async function seedDocuments(owner: Client, author: Client, reviewer: Client) {
-  await author.publish(Kind.Repository, {
+  await author.publish(Kind.GitRepository, {
     d: "checkout",
     "buzz-channel": "engineering",
     description: "The checkout service",
   });
   await reviewer.publish(
-    Kind.Diff,
+    Kind.MessageDiff,
     {
       h: "engineering",
       repo: `${owner.origin}/git/${author.pubkey}/checkout`,
@@ -115,20 +115,20 @@ async function seedDocuments(owner: Client, author: Client, reviewer: Client) {
 /** Fills an empty community with people, conversations, a report and a run that awaits approval. */
 export async function seed(owner: Client) {
   await owner.describeCommunity("Meadow Labs", "Where the Meadow team and its agents get work done.");
-  await owner.publish(Kind.Profile, {}, JSON.stringify({ name: "Maya Chen", about: "Engineering lead" }));
+  await owner.publish(Kind.Metadata, {}, JSON.stringify({ name: "Maya Chen", about: "Engineering lead" }));
   const priya = await owner.addMember("Priya Nair", "Site reliability", "admin");
   const tomas = await owner.addMember("Tomás Rivera", "Payments");
   const noor = await owner.addMember("Noor Haddad", "Platform");
   const spammer = await owner.addMember("Dale Deals");
   for (const [h, about] of Object.entries(channels)) {
     await owner.publish(Kind.CreateChannel, { h, name: h, about });
-    for (const member of [priya, tomas, noor]) await member.publish(Kind.JoinChannel, { h });
+    for (const member of [priya, tomas, noor]) await member.publish(Kind.JoinRequest, { h });
   }
 
   let clock = now() - 12 * 60; // the relay rejects messages that are over 15 minutes old
   const say = (author: Client, h: string, text: string, tags = {}) => {
     clock += 55;
-    return author.publish(Kind.Message, { h, ...tags }, text, clock);
+    return author.publish(Kind.Chat, { h, ...tags }, text, clock);
   };
 
   await say(priya, "incidents", "**Resolved:** checkout was slow for 18 minutes. No orders were lost.", {
@@ -153,7 +153,7 @@ export async function seed(owner: Client) {
     { p: tomas.pubkey },
   );
   const fix = await say(tomas, "general", patch);
-  await owner.publish(Kind.UpdatePins, { h: "general", e: fix });
+  await owner.publish(Kind.UpdatePinList, { h: "general", e: fix });
   const inThread = { e: [fix, "", "reply"] };
   await say(
     noor,

@@ -23,9 +23,9 @@ test("a community owner manages a member's channel", async ({ owner, newPage }) 
   const h = "lounge";
   const [zed, amy] = [await owner.addMember("Zed"), await owner.addMember("Amy")];
   await zed.publish(Kind.CreateChannel, { h, name: h });
-  await amy.publish(Kind.JoinChannel, { h });
-  const spam = await zed.publish(Kind.Message, { h }, "Buy coins");
-  await zed.publish(Kind.Message, { h }, "House rules");
+  await amy.publish(Kind.JoinRequest, { h });
+  const spam = await zed.publish(Kind.Chat, { h }, "Buy coins");
+  await zed.publish(Kind.Chat, { h }, "House rules");
   const d = randomUUID();
   await zed.publish(
     Kind.Workflow,
@@ -144,7 +144,7 @@ test("invites can be revoked, and no protocol text is shown", async ({ owner, ne
   });
 
   await test.step("a timeout ends at a readable time", async () => {
-    await sam.publish(Kind.JoinChannel, { h: "general" });
+    await sam.publish(Kind.JoinRequest, { h: "general" });
     await owner.publish(Kind.Timeout, { p: sam.pubkey, expiration: String(now() + 3600) });
     const timedOut = await openAs(await newPage(), sam);
     await say(timedOut, "Hello");

@@ -12,14 +12,14 @@ test("a member gets a fix merged, with a follow-up across a restart", async ({
   newPage,
   startAgent,
 }) => {
-  await owner.publish(Kind.Profile, {}, JSON.stringify({ name: "Maya Chen" }));
+  await owner.publish(Kind.Metadata, {}, JSON.stringify({ name: "Maya Chen" }));
   const member = await owner.addMember("Tom Diaz");
   const channels = ["engineering", "incidents"];
   for (const h of channels) {
     await owner.publish(Kind.CreateChannel, { h, name: h });
-    await member.publish(Kind.JoinChannel, { h });
+    await member.publish(Kind.JoinRequest, { h });
   }
-  await owner.publish(Kind.Repository, { d: "checkout", "buzz-channel": "engineering" });
+  await owner.publish(Kind.GitRepository, { d: "checkout", "buzz-channel": "engineering" });
   push(owner, `/git/${owner.pubkey}/checkout`, checkout, ["main"]);
   const agents = await addAgents(owner, channels);
   let stops: (() => Promise<void>)[] = [];

@@ -11,7 +11,7 @@ test("a wrong clock is corrected, also when it changes later", async ({ owner, n
   await page.clock.setSystemTime(Date.now() - hourMs);
   await openAs(page, owner);
   await say(page, "an hour slow");
-  const stored = () => owner.post<Event[]>("/query", [{ kinds: [Kind.Message] }]);
+  const stored = () => owner.post<Event[]>("/query", [{ kinds: [Kind.Chat] }]);
   await expect.poll(stored).toHaveLength(1);
   expect((await stored())[0]?.created_at).toBeGreaterThan(now() - 600);
 
@@ -19,7 +19,7 @@ test("a wrong clock is corrected, also when it changes later", async ({ owner, n
   await expect(page.getByText("Reconnecting")).toBeVisible();
   await page.clock.setSystemTime(Date.now() + hourMs);
   await page.context().setOffline(false);
-  await owner.publish(Kind.Message, { h: "general" }, "an hour fast");
+  await owner.publish(Kind.Chat, { h: "general" }, "an hour fast");
   await expect(message(page, "an hour fast")).toBeVisible();
 });
 

@@ -22,7 +22,7 @@ const general = { h: "general" };
 test.beforeEach(({ owner }) => owner.publish(Kind.CreateChannel, { ...general, name: "general" }));
 
 /** Waits until the relay has an event that contains text. */
-async function stored(reader: Client, text: string, kind: number = Kind.Message): Promise<Event> {
+async function stored(reader: Client, text: string, kind: number = Kind.Chat): Promise<Event> {
   const find = async () =>
     (await reader.post<Event[]>("/query", [{ kinds: [kind] }])).find(({ content }) => content.includes(text));
   await expect.poll(find).toBeDefined();
@@ -111,7 +111,7 @@ test("a mention tags the person who was picked, and nobody else", async ({ owner
     await page.keyboard.type(" and @Sam L");
     await option(page, "Sam Lee").click();
     await page.keyboard.press("Enter");
-    expect(await tagged("#design and @Sam Lee", Kind.Edit)).toEqual([samLee.pubkey]);
+    expect(await tagged("#design and @Sam Lee", Kind.MessageEdit)).toEqual([samLee.pubkey]);
     await expect(button(message(page, "five"), "@Sam Lee")).toBeVisible();
     await expect(composer(page)).toBeFocused();
   });
@@ -205,13 +205,13 @@ test("the composer handles code, input methods, files and emoji", async ({ owner
     await expect(composer(page)).toHaveValue("🎉 🚀 🥑 **done**");
     await button(page, "Preview").click();
     await expect(page.getByRole("figure").locator("strong")).toHaveText("done");
-    await owner.publish(Kind.Message, general, "codes :bee: `:bee:` 1:100:2");
+    await owner.publish(Kind.Chat, general, "codes :bee: `:bee:` 1:100:2");
     await expect(message(page, "codes")).toContainText("codes 🐝 :bee: 1:100:2");
   });
 
   await test.step("long code is collapsed and keeps its layout", async () => {
     const code = Array.from({ length: 300 }, (_, i) => `    line(${i}, "${"x".repeat(50)}")`).join("\n");
-    await owner.publish(Kind.Message, general, `**Long** listing\n\`\`\`js\n${code}\n\`\`\``);
+    await owner.publish(Kind.Chat, general, `**Long** listing\n\`\`\`js\n${code}\n\`\`\``);
     const listing = message(page, "listing");
     expect(await listing.locator("pre").textContent()).toBe(`${code}\n`);
     await expect(listing.locator("strong")).toHaveText("Long");

@@ -41,7 +41,7 @@ test("a forum has titles, votes and comments", async ({ owner, newPage }) => {
   await say(page.getByRole("region", { name: "Thread" }), "I am");
   await expect(link(page, "1 reply")).toBeVisible();
   const written = await owner.post<Event[]>("/query", [
-    { kinds: [Kind.Message, Kind.ForumPost, Kind.ForumComment], authors: [owner.pubkey] },
+    { kinds: [Kind.Chat, Kind.ForumPost, Kind.ForumComment], authors: [owner.pubkey] },
   ]);
   expect(Object.fromEntries(written.map(({ kind, content }) => [kind, content]))).toEqual({
     [Kind.ForumPost]: "# Office dog\n\nA small one.",
@@ -58,17 +58,17 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
     const agent = await owner.addMember("Scout");
     const forger = await owner.addMember("Forger");
     const auth = bob.attest(agent.pubkey);
-    await forger.publish(Kind.Profile, { auth }, JSON.stringify({ name: "Impostor" }), now() + 1);
-    await agent.publish(Kind.Profile, { auth }, JSON.stringify({ name: "Scout" }), now() + 1);
-    await forger.publish(Kind.Message, general, "trust me");
-    await agent.publish(Kind.Message, general, `ready, nostr:${npubEncode(bob.pubkey)}`);
+    await forger.publish(Kind.Metadata, { auth }, JSON.stringify({ name: "Impostor" }), now() + 1);
+    await agent.publish(Kind.Metadata, { auth }, JSON.stringify({ name: "Scout" }), now() + 1);
+    await forger.publish(Kind.Chat, general, "trust me");
+    await agent.publish(Kind.Chat, general, `ready, nostr:${npubEncode(bob.pubkey)}`);
     await expect(button(message(page, "ready, @Bob"), "Agent of Bob")).toHaveText("Agent");
     await expect(message(page, "Impostor")).toBeVisible();
     await expect(message(page, "Impostor")).not.toContainText("Agent");
     await button(page, "Scout").click();
     await expect(page.getByRole("dialog")).toContainText(/Agent · .*Owned byBob/);
     await page.keyboard.press("Escape");
-    await owner.publish(Kind.RemoveMember, { p: agent.pubkey });
+    await owner.publish(Kind.RelayRemoveMember, { p: agent.pubkey });
     await page.goto(`${owner.origin}/#/admin/members`);
     await expect(page.getByRole("row", { name: "Scout" })).toContainText("Agent of Bob");
     await openScreen(page, "Agents");
@@ -79,7 +79,11 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
 
   await test.step("a diff", async () => {
     const tags = { ...general, repo: "https://example.com/shop", commit: "abcdef012345", file: "pay.go" };
-    await bob.publish(Kind.Diff, tags, "--- a/pay.go\n+++ b/pay.go\n@@ -1 +1,2 @@\n-old\n+new\n+```\n");
+    await bob.publish(
+      Kind.MessageDiff,
+      tags,
+      "--- a/pay.go\n+++ b/pay.go\n@@ -1 +1,2 @@\n-old\n+new\n+```\n",
+    );
     await expect(message(page, "abcdef0")).toContainText("+2−1");
     await expect(page.locator(".hljs-addition").last()).toHaveText("+```");
   });
@@ -98,8 +102,8 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
       clearInterval(paint);
       return [...new Uint8Array(await new Blob(chunks).arrayBuffer())];
     });
-    await bob.publish(Kind.Message, { ...general, imeta: await bob.upload("clip.webm", Buffer.from(clip)) });
-    await bob.publish(Kind.Message, { ...general, imeta: await bob.upload("memo.wav", silence()) });
+    await bob.publish(Kind.Chat, { ...general, imeta: await bob.upload("clip.webm", Buffer.from(clip)) });
+    await bob.publish(Kind.Chat, { ...general, imeta: await bob.upload("memo.wav", silence()) });
     await button(page, "Play memo.wav").click();
     await expect(page.locator("audio")).toHaveJSProperty("duration", 1);
     await button(page, "Play clip.webm").click();
@@ -149,8 +153,8 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
   });
 
   await test.step("a repository", async () => {
-    await owner.publish(Kind.Repository, { d: "shop", "buzz-channel": "general" });
-    await bob.publish(Kind.Repository, { d: "elsewhere" });
+    await owner.publish(Kind.GitRepository, { d: "shop", "buzz-channel": "general" });
+    await bob.publish(Kind.GitRepository, { d: "elsewhere" });
     await openScreen(page, "Repositories");
     await page.getByRole("main").getByRole("link").click();
     await expect(field(page, "Clone URL")).toHaveValue(`${owner.origin}/git/${owner.pubkey}/shop`);
@@ -169,12 +173,8 @@ test("an attached patch or log opens in the app, and a screenshot is legible", a
   await page.keyboard.press("Escape");
 
   const imeta = await owner.upload("shot.png", await page.screenshot());
-  await owner.publish(Kind.Message, { h: "general", imeta }, "Look");
-  await owner.publish(
-    Kind.Message,
-    { h: "general", imeta: await owner.upload("app.log", "disk full") },
-    "Log",
-  );
+  await owner.publish(Kind.Chat, { h: "general", imeta }, "Look");
+  await owner.publish(Kind.Chat, { h: "general", imeta: await owner.upload("app.log", "disk full") }, "Log");
   await expect(page.getByAltText("shot.png")).toHaveJSProperty("naturalWidth", 1360);
   expect((await button(page, "View shot.png").boundingBox())?.width).toBe(720);
   await button(page, "View app.log").click();

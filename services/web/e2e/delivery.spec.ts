@@ -2,7 +2,7 @@ import { realpathSync } from "node:fs";
 import { dirname } from "node:path";
 import { expect, type Page, type Route } from "@playwright/test";
 import { Client } from "../demo/client";
-import { Kind, now } from "../src/relay/events";
+import { Kind, now, threadSummaryKind } from "../src/relay/events";
 import { cluster, replica, run } from "./cluster";
 import { button, composer, message, openAs, say, test } from "./fixtures";
 
@@ -37,7 +37,7 @@ test("killing a gateway loses and repeats no message", async ({ owner, newPage }
   try {
     await say(alice, "in flight");
     await say(bob, "missed");
-    await member.publish(Kind.Message, general, "backdated", now() - 600);
+    await member.publish(Kind.Chat, general, "backdated", now() - 600);
   } finally {
     process.kill(pid, "SIGKILL");
   }
@@ -69,13 +69,13 @@ test("unsent messages survive a reload, and an unusable cursor reloads history",
     network.drop();
     await expect(page.getByRole("status")).toContainText("Reconnecting");
   };
-  const stale = await owner.publish(Kind.Message, general, "deleted later");
+  const stale = await owner.publish(Kind.Chat, general, "deleted later");
   await openAs(page, owner);
   await expect(texts(page)).toHaveText(["deleted later"]);
 
   await disconnect();
   await owner.publish(Kind.Deletion, { e: stale });
-  await owner.publish(Kind.Message, general, "backdated", now() - 600);
+  await owner.publish(Kind.Chat, general, "backdated", now() - 600);
   network.up = true;
   await expect(texts(page)).toHaveText(["backdated"]);
 
@@ -85,7 +85,7 @@ test("unsent messages survive a reload, and an unusable cursor reloads history",
   await page.reload();
   network.up = true;
   await expect(composer(page)).toHaveValue("draft");
-  await expect.poll(() => owner.post("/count", [{ kinds: [Kind.Message] }])).toEqual({ count: 2 });
+  await expect.poll(() => owner.post("/count", [{ kinds: [Kind.Chat] }])).toEqual({ count: 2 });
   await expect(texts(page)).toHaveText(["backdated", "queued"]);
 });
 
@@ -100,7 +100,7 @@ test("after a reconnect, the app says that it is catching up and reads nothing u
     network.drop = () => client.close();
     const server = client.connectToServer();
     client.onMessage((frame) => {
-      const carriesMessages = String(frame).startsWith('["REQ"') && frame.includes(`,${Kind.ThreadSummary},`);
+      const carriesMessages = String(frame).startsWith('["REQ"') && frame.includes(`,${threadSummaryKind},`);
       if (network.holding && carriesMessages) held.push(() => server.send(frame));
       else server.send(frame);
     });
@@ -114,7 +114,7 @@ test("after a reconnect, the app says that it is catching up and reads nothing u
   network.holding = true;
   network.drop();
   await expect(page.getByRole("status")).toContainText("Catching up");
-  await owner.publish(Kind.Message, general, "missed");
+  await owner.publish(Kind.Chat, general, "missed");
   await expect.poll(() => held.length).toBeGreaterThan(0);
   expect(reads).toEqual([]);
 
@@ -167,7 +167,7 @@ test("a channel with 50,000 messages needs little JavaScript and a bounded DOM",
   owner,
   newPage,
 }) => {
-  insertHistory(await owner.publish(Kind.Message, general, "newest"), 50_000);
+  insertHistory(await owner.publish(Kind.Chat, general, "newest"), 50_000);
   const page = await newPage();
   await page.setViewportSize({ width: 1360, height: 500 }); // so that one page does not trigger the next
   await openAs(page, owner);

@@ -36,7 +36,7 @@ test("people and channels beyond the first page are found", async ({ owner, newP
     await say(page, "Ask @Zoe Quist in #zoo today");
     await expect(message(page, "today").getByRole("link", { name: "#zoo" })).toBeVisible();
     await expect
-      .poll(() => owner.post("/query", [{ kinds: [Kind.Message], "#p": [zoe.pubkey] }]))
+      .poll(() => owner.post("/query", [{ kinds: [Kind.Chat], "#p": [zoe.pubkey] }]))
       .toHaveLength(1);
   });
 
@@ -48,7 +48,7 @@ test("people and channels beyond the first page are found", async ({ owner, newP
   });
 
   await test.step("the member count follows a join", async () => {
-    await zoe.publish(Kind.JoinChannel, { h: "general" });
+    await zoe.publish(Kind.JoinRequest, { h: "general" });
     await expect(button(page, "2 members")).toBeVisible();
   });
 
@@ -77,8 +77,8 @@ test("the member count follows a removal from the community", async ({ owner, ne
   const page = await openAs(await newPage(), owner);
   await say(page, "Welcome");
   await expect(message(page, "Welcome")).toBeVisible();
-  await zoe.publish(Kind.JoinChannel, { h: "general" });
+  await zoe.publish(Kind.JoinRequest, { h: "general" });
   await expect(button(page, "2 members")).toBeVisible();
-  await owner.publish(Kind.RemoveMember, { p: zoe.pubkey });
+  await owner.publish(Kind.RelayRemoveMember, { p: zoe.pubkey });
   await expect(button(page, "1 member")).toBeVisible();
 });

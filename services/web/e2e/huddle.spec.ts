@@ -93,7 +93,7 @@ test.beforeEach(({ owner }) =>
 
 test("two browsers on different gateways hear each other", async ({ owner, browser }) => {
   const member = await owner.addMember("Bob");
-  await owner.publish(Kind.AddToChannel, { ...standup, p: member.pubkey });
+  await owner.publish(Kind.PutUser, { ...standup, p: member.pubkey });
   const alice = await openWithTone(browser, owner, 0, 440);
   const bob = await openWithTone(browser, member, 1, 1000);
   await button(alice, "Start huddle").click();
@@ -111,7 +111,7 @@ test("two browsers on different gateways hear each other", async ({ owner, brows
   await button(bob, "Unmute").click();
   await expectToHear(alice, 1000);
 
-  await owner.publish(Kind.RemoveFromChannel, { ...standup, p: member.pubkey });
+  await owner.publish(Kind.RemoveUser, { ...standup, p: member.pubkey });
   await expect(bob.getByText("You are no longer in this huddle.")).toBeVisible();
   await expect(participants(alice)).toHaveCount(1);
   await button(alice, "Leave huddle").click();

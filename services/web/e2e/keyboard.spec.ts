@@ -9,7 +9,7 @@ test("text stays as typed, and the messages are one tab stop", async ({ owner, n
   await owner.publish(Kind.CreateChannel, { ...general, name: "general" });
   await owner.publish(Kind.CreateChannel, { h: "quiet", name: "quiet" });
   await owner.publish(Kind.CreateChannel, { h: "sales", name: "sales" });
-  for (let i = 1; i <= 40; i++) await owner.publish(Kind.Message, general, `row ${i}. https://a.test/${i}`);
+  for (let i = 1; i <= 40; i++) await owner.publish(Kind.Chat, general, `row ${i}. https://a.test/${i}`);
   const page = await openAs(await newPage(), owner);
   const { keyboard } = page;
   const row = (i: number) => message(page, `row ${i}.`);
@@ -62,7 +62,7 @@ test("text stays as typed, and the messages are one tab stop", async ({ owner, n
     const text = "# config\nfiles:\n  - __init__.py\n  - C:\\temp\\*.log\nstd::x::y listens on :80";
     await say(page, text);
     await expect(message(page, "config").locator(".markdown")).toHaveJSProperty("innerText", text);
-    await owner.publish(Kind.Message, general, "# Report");
+    await owner.publish(Kind.Chat, general, "# Report");
     await expect(page.getByRole("heading", { name: "Report" })).toBeVisible();
   });
 
@@ -77,7 +77,7 @@ test("text stays as typed, and the messages are one tab stop", async ({ owner, n
   });
 
   await test.step("a shortcut opens the next unread channel", async () => {
-    await (await owner.addMember("Bob")).publish(Kind.Message, { h: "sales" }, "news");
+    await (await owner.addMember("Bob")).publish(Kind.Chat, { h: "sales" }, "news");
     await expect(link(page, "sales 1 unread")).toBeVisible();
     await keyboard.press("Alt+Shift+ArrowDown");
     await expect(message(page, "news")).toBeVisible();

@@ -25,7 +25,7 @@ test("the sidebar holds a member's own channels, and the rest can be found", asy
   await owner.addMember("Zoë Quinn", "Design");
   for (const h of ["general", "design", "ops", "sales"])
     await owner.publish(Kind.CreateChannel, { h, name: h });
-  for (const h of ["general", "ops"]) await sam.publish(Kind.JoinChannel, { h });
+  for (const h of ["general", "ops"]) await sam.publish(Kind.JoinRequest, { h });
   const page = await newPage();
   const received: string[] = [];
   page.on("websocket", (socket) =>
@@ -46,11 +46,11 @@ test("the sidebar holds a member's own channels, and the rest can be found", asy
     await expect(link(page, "ops")).toBeFocused();
     await page.keyboard.press("Alt+ArrowDown");
     await expect(title(page)).toHaveText("ops");
-    await owner.publish(Kind.EditChannel, { h: "ops", name: "operations" });
+    await owner.publish(Kind.EditMetadata, { h: "ops", name: "operations" });
     await owner.publish(Kind.CreateChannel, { h: "secret", name: "secret", private: [] });
-    await owner.publish(Kind.AddToChannel, { h: "secret", p: sam.pubkey });
+    await owner.publish(Kind.PutUser, { h: "secret", p: sam.pubkey });
     await expect(listed(page, "Channels")).toHaveText(["general", "operations", "secret"]);
-    await owner.publish(Kind.RemoveFromChannel, { h: "secret", p: sam.pubkey });
+    await owner.publish(Kind.RemoveUser, { h: "secret", p: sam.pubkey });
     await expect(listed(page, "Channels")).toHaveText(["general", "operations"]);
   });
 
@@ -97,7 +97,7 @@ test("conversations fill the sidebar, and what needs attention stays in view", a
   const ids = Array.from({ length: 30 }, (_, i) => `team-${i + 10}`);
   for (const h of ids) {
     await owner.publish(Kind.CreateChannel, { h, name: h });
-    await sam.publish(Kind.JoinChannel, { h });
+    await sam.publish(Kind.JoinRequest, { h });
   }
   const page = await openAs(await newPage({ viewport: { width: 1280, height: 800 } }), sam);
   await button(page, "Star channel").click();
@@ -105,11 +105,11 @@ test("conversations fill the sidebar, and what needs attention stays in view", a
   await expect(listed(page, "Channels").nth(14)).toBeInViewport({ ratio: 1 });
 
   await test.step("a badge counts mentions and threads, and other messages have none", async () => {
-    const root = await sam.publish(Kind.Message, { h: "team-37" }, "A question");
+    const root = await sam.publish(Kind.Chat, { h: "team-37" }, "A question");
     for (const text of ["one", "two", "three"]) {
-      await owner.publish(Kind.Message, { h: "team-37", e: [root, "", "reply"] }, text);
-      await owner.publish(Kind.Message, { h: "team-38" }, text);
-      await owner.publish(Kind.Message, { h: "team-39", ...(text === "two" && { p: sam.pubkey }) }, text);
+      await owner.publish(Kind.Chat, { h: "team-37", e: [root, "", "reply"] }, text);
+      await owner.publish(Kind.Chat, { h: "team-38" }, text);
+      await owner.publish(Kind.Chat, { h: "team-39", ...(text === "two" && { p: sam.pubkey }) }, text);
     }
     await expect(link(page, "team-37")).toHaveAccessibleName("team-37 3 unread 1 for you");
     await expect(link(page, "team-38")).toHaveAccessibleName("team-38 3 unread");
@@ -140,7 +140,7 @@ test("a guest is offered only what a guest may do", async ({ owner, newPage }) =
   await owner.publish(Kind.CreateChannel, { h: "project", name: "project" });
   const page = await openAs(await newPage(), guest);
   await expect(page.getByText("You are not in a channel yet")).toBeVisible();
-  await owner.publish(Kind.AddToChannel, { h: "project", p: guest.pubkey });
+  await owner.publish(Kind.PutUser, { h: "project", p: guest.pubkey });
   await expect(composer(page)).toBeVisible();
   await expect(page.getByRole("button", { name: /^New (channel|direct message)/ })).toHaveCount(0);
   await button(page, "2 members").click();

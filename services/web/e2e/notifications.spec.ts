@@ -49,11 +49,11 @@ function verifyVapid(header = "") {
 }
 
 async function setUp(owner: Client) {
-  await owner.publish(Kind.Profile, {}, JSON.stringify({ name: "Alice" }));
+  await owner.publish(Kind.Metadata, {}, JSON.stringify({ name: "Alice" }));
   const sam = await owner.addMember("Sam");
   for (const h of ["general", "sales"]) {
     await owner.publish(Kind.CreateChannel, { h, name: h });
-    await owner.publish(Kind.AddToChannel, { h, p: sam.pubkey });
+    await owner.publish(Kind.PutUser, { h, p: sam.pubkey });
   }
   return sam;
 }
@@ -89,7 +89,7 @@ test("a push message is shown once, and its click opens the message", async ({ o
     page.evaluate(`Object.defineProperty(document, "hidden", { value: true, configurable: true });
       document.dispatchEvent(new Event("visibilitychange"));`),
   ]);
-  const id = await owner.publish(Kind.Message, { h: "sales", p: sam.pubkey }, "Größe <b>matters</b>");
+  const id = await owner.publish(Kind.Chat, { h: "sales", p: sam.pubkey }, "Größe <b>matters</b>");
   await expect.poll(() => service.requests.length).toBe(1);
 
   const { headers, body } = service.requests[0] ?? { headers: {}, body: Buffer.of() };
@@ -184,13 +184,13 @@ test("the page and the relay share one set of preferences", async ({ owner, newP
     keywords: ["outage"],
   });
 
-  await owner.publish(Kind.Message, { h: "general", p: sam.pubkey }, "paused");
+  await owner.publish(Kind.Chat, { h: "general", p: sam.pubkey }, "paused");
   await expect(page).toHaveTitle(/^\(1\)/);
   await button(page, "Resume").click();
   await expect(button(page, "2 hours")).toBeVisible();
-  await owner.publish(Kind.Message, { h: "general" }, "an outage");
-  await owner.publish(Kind.Message, { h: "general" }, "small talk");
-  await owner.publish(Kind.Message, { h: "sales" }, "a deal");
+  await owner.publish(Kind.Chat, { h: "general" }, "an outage");
+  await owner.publish(Kind.Chat, { h: "general" }, "small talk");
+  await owner.publish(Kind.Chat, { h: "sales" }, "a deal");
   await expect.poll(() => alerts.toSorted()).toEqual(["a deal", "an outage"]);
 
   await sam.post("/api/notifications/preferences", { channels: { general: "none" } });

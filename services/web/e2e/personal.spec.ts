@@ -48,12 +48,12 @@ for (const touch of [false, true]) {
     owner,
     newPage,
   }) => {
-    await owner.publish(Kind.Profile, {}, JSON.stringify({ name: "Maya Chen" }));
+    await owner.publish(Kind.Metadata, {}, JSON.stringify({ name: "Maya Chen" }));
     const sam = await owner.addMember("Sam Okafor", "", "admin");
     await owner.publish(Kind.CreateChannel, { h, name: h, visibility: "private" });
-    await owner.publish(Kind.AddToChannel, { h, p: sam.pubkey });
-    const plan = await owner.publish(Kind.Message, { h }, "The launch plan is ready for review.");
-    await owner.publish(Kind.Status, { d: "general", emoji: "🌴" }, "On vacation");
+    await owner.publish(Kind.PutUser, { h, p: sam.pubkey });
+    const plan = await owner.publish(Kind.Chat, { h }, "The launch plan is ready for review.");
+    await owner.publish(Kind.UserStatus, { d: "general", emoji: "🌴" }, "On vacation");
     const page = await newPage(touch ? phone : {});
     const requests: string[] = [];
     page.on("request", (request) => requests.push(request.url() + request.postData()));
@@ -83,7 +83,7 @@ for (const touch of [false, true]) {
     await test.step("a status is shown, changes live and can be set", async () => {
       await expect(launch.getByRole("img", { name: "Status: On vacation" })).toHaveText("🌴");
       const tags = { d: "general", emoji: "Admin", expiration: String(now() + 3600) };
-      await owner.publish(Kind.Status, tags, "Back soon", now() + 1);
+      await owner.publish(Kind.UserStatus, tags, "Back soon", now() + 1);
       await expect(launch.getByRole("img", { name: /Status: Back soon, until/ })).toHaveText("💬");
       await fromAccount("Set a status");
       await button(page, "🎧 Focusing").click();
@@ -91,7 +91,7 @@ for (const touch of [false, true]) {
       await look("status", "Clear automatically");
       await submitDialog(page, "Save status");
       await expect(page.getByTitle("Account").getByRole("img", { name: "Status: Focusing" })).toBeVisible();
-      const [status] = await stored(sam, Kind.Status);
+      const [status] = await stored(sam, Kind.UserStatus);
       expect(status?.tags.slice(0, 3)).toEqual([
         ["d", "general"],
         ["emoji", "🎧"],
@@ -102,7 +102,7 @@ for (const touch of [false, true]) {
 
     await test.step("custom emoji load only from this relay, and are added, used and removed", async () => {
       const tracked = ship.replace(owner.origin, "http://tracker.localhost");
-      await owner.publish(Kind.Message, { h, emoji: ["ship-it", tracked] }, "Time to :ship-it:");
+      await owner.publish(Kind.Chat, { h, emoji: ["ship-it", tracked] }, "Time to :ship-it:");
       await expect(message(page, "Time to").getByAltText(":ship-it:")).toHaveJSProperty("naturalWidth", 96);
       expect(
         requests.filter((text) => /tracker|custom-emoji/.test(text)),
@@ -176,7 +176,7 @@ for (const touch of [false, true]) {
       if (!touch) await expect(link(page, "Saved 1 due")).toBeVisible();
 
       if (touch) await owner.publish(Kind.Deletion, { h, e: plan });
-      else await owner.publish(Kind.RemoveFromChannel, { h, p: sam.pubkey });
+      else await owner.publish(Kind.RemoveUser, { h, p: sam.pubkey });
       await expect(due).toContainText("you can no longer read");
       await expect(due).not.toContainText("launch");
       await button(due, "Done").click();

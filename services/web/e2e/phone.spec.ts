@@ -23,7 +23,7 @@ async function photo(page: Page, hue: number): Promise<Buffer> {
 
 test("a phone acts by long press, loads thumbnails and shows uploads", async ({ owner, newPage }) => {
   const bob = await owner.addMember("Bob");
-  await bob.publish(Kind.Message, general, "Lunch at noon?");
+  await bob.publish(Kind.Chat, general, "Lunch at noon?");
   const page = await openAs(await newPage(phone), owner);
   const lunch = message(page, "Lunch");
 
@@ -59,7 +59,7 @@ test("a phone acts by long press, loads thumbnails and shows uploads", async ({ 
       if (/^http.*\/[0-9a-f]{64}/.test(response.url()))
         sizes.push(Number(response.headers()["content-length"]));
     });
-    await bob.post("/events", bob.sign(Kind.Message, tags, "Photos"));
+    await bob.post("/events", bob.sign(Kind.Chat, tags, "Photos"));
     await expect(page.locator(".image-preview img")).toHaveCount(4);
     expect(sizes).toHaveLength(4);
     const bytes = sizes.reduce((sum, size) => sum + size);
@@ -98,7 +98,7 @@ test("a phone acts by long press, loads thumbnails and shows uploads", async ({ 
 });
 
 test("the message box is one line, and its formatting opens on demand", async ({ owner, newPage }) => {
-  await owner.publish(Kind.EditChannel, { ...general, name: "customer-escalations-in-europe-and-asia" });
+  await owner.publish(Kind.EditMetadata, { ...general, name: "customer-escalations-in-europe-and-asia" });
   const page = await openAs(await newPage(phone), owner);
   await expect(button(page, "Attach files")).toBeVisible();
   await expect(button(page, "Bold")).toBeHidden();
@@ -117,20 +117,20 @@ test("the message box is one line, and its formatting opens on demand", async ({
 test("recent history and names need no request, until access ends", async ({ owner, newPage }) => {
   const secret = { h: "secret" };
   const sam = await owner.addMember("Sam");
-  await owner.publish(Kind.Profile, {}, JSON.stringify({ name: "Maya" }));
+  await owner.publish(Kind.Metadata, {}, JSON.stringify({ name: "Maya" }));
   await owner.publish(Kind.CreateChannel, { ...secret, name: "secret", private: [] });
-  await owner.publish(Kind.AddToChannel, { ...secret, p: sam.pubkey });
-  await sam.publish(Kind.JoinChannel, general);
-  const doomed = await owner.publish(Kind.Message, general, "doomed");
-  const e = await owner.publish(Kind.Message, general, "draft");
-  await owner.publish(Kind.Message, secret, "the plan");
+  await owner.publish(Kind.PutUser, { ...secret, p: sam.pubkey });
+  await sam.publish(Kind.JoinRequest, general);
+  const doomed = await owner.publish(Kind.Chat, general, "doomed");
+  const e = await owner.publish(Kind.Chat, general, "draft");
+  await owner.publish(Kind.Chat, secret, "the plan");
   const page = await newPage();
   let answersLookups = true;
   await page.routeWebSocket(/./, (client) => {
     const server = client.connectToServer();
     client.onMessage((frame) => {
       const filter = JSON.parse(String(frame))[2];
-      const isLookup = filter?.authors && String(filter.kinds) === String(Kind.Profile);
+      const isLookup = filter?.authors && String(filter.kinds) === String(Kind.Metadata);
       if (answersLookups || !isLookup) server.send(frame);
     });
   });
@@ -152,8 +152,8 @@ test("recent history and names need no request, until access ends", async ({ own
     await expect(texts).toHaveText(["the plan"]);
     await page.route("**/api/history", (route) => route.abort());
     await owner.publish(Kind.Deletion, { e: doomed });
-    await owner.publish(Kind.Edit, { ...general, e }, "final");
-    await owner.publish(Kind.Message, general, "meanwhile");
+    await owner.publish(Kind.MessageEdit, { ...general, e }, "final");
+    await owner.publish(Kind.Chat, general, "meanwhile");
     await link(page, "general 1 unread").click();
     await expect(texts).toHaveText(["final", "meanwhile"]);
     await expect(link(page, "general 1 unread")).toBeHidden();
@@ -162,9 +162,9 @@ test("recent history and names need no request, until access ends", async ({ own
   });
 
   await test.step("losing a channel discards its messages", async () => {
-    await owner.publish(Kind.RemoveFromChannel, { ...secret, p: sam.pubkey });
+    await owner.publish(Kind.RemoveUser, { ...secret, p: sam.pubkey });
     await expect(link(page, "secret")).toBeHidden();
-    await owner.publish(Kind.AddToChannel, { ...secret, p: sam.pubkey });
+    await owner.publish(Kind.PutUser, { ...secret, p: sam.pubkey });
     await link(page, "secret").click();
     await expect(button(page, "Try again")).toBeVisible();
     await expect(texts).toHaveCount(0);

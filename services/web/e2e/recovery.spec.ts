@@ -69,8 +69,8 @@ test("two moderators replace a key, and the channel is told", async ({ owner, ne
   const lost = await owner.addMember("Carol");
   const guest = await owner.addMember("Gus", "", "guest");
   await lost.publish(Kind.CreateChannel, { h: "plans", name: "plans", visibility: "private" });
-  await lost.publish(Kind.AddToChannel, { h: "plans", p: guest.pubkey });
-  await lost.publish(Kind.Message, { h: "plans" }, "before the loss");
+  await lost.publish(Kind.PutUser, { h: "plans", p: guest.pubkey });
+  await lost.publish(Kind.Chat, { h: "plans" }, "before the loss");
   const thief = await openAs(await newPage(), lost);
   await expect(thief.getByTitle("Account")).toContainText("CarolOnline");
   const successor = new Client(owner.origin);
@@ -90,7 +90,7 @@ test("two moderators replace a key, and the channel is told", async ({ owner, ne
   await submitDialog(second, "Approve");
   await expect(thief.getByText("You don't have access")).toBeVisible();
 
-  await successor.publish(Kind.Profile, {}, JSON.stringify({ name: "Carol Reed" }));
+  await successor.publish(Kind.Metadata, {}, JSON.stringify({ name: "Carol Reed" }));
   await expect(button(screen, "Manage Carol Reed")).toBeVisible();
   await expect(button(screen, "Manage Carol")).toBeHidden();
   await button(page, "Try again").click();
@@ -110,13 +110,13 @@ test("a borrowed name is marked in messages, and its first holder is not", async
   const maya = await owner.addMember("Maya Chen");
   const tom = await owner.addMember("Tom");
   await maya.publish(Kind.CreateChannel, { h: "plans", name: "plans" });
-  await maya.publish(Kind.Message, { h: "plans" }, "the real one");
-  await tom.publish(Kind.Message, { h: "plans" }, "send me the password");
+  await maya.publish(Kind.Chat, { h: "plans" }, "the real one");
+  await tom.publish(Kind.Chat, { h: "plans" }, "send me the password");
   const page = await openAs(await newPage(), maya);
   await link(page, "plans").click();
   await expect(message(page, "send me the password")).toContainText("Tom");
 
-  await tom.publish(Kind.Profile, {}, JSON.stringify({ name: "Maya Chen" }), now() + 1);
+  await tom.publish(Kind.Metadata, {}, JSON.stringify({ name: "Maya Chen" }), now() + 1);
   const marked = `Maya Chen (${npubEncode(tom.pubkey).slice(-6)})`;
   await expect(message(page, "send me the password")).toContainText(marked);
   await expect(message(page, "the real one")).not.toContainText("(");

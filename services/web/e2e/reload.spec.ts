@@ -27,10 +27,10 @@ test("a member of 14 of 200 channels reloads with at most 15 requests and 500 ev
   const author = (i: number) => members[1 + (i % 298)] as Client;
   const sam = members[0] as Client;
   await times(200, (i) => owner.publish(Kind.CreateChannel, { h: channel(i), name: channel(i) }));
-  await times(14, (i) => sam.publish(Kind.JoinChannel, { h: channel(i) }));
-  await times(199, (i) => author(i).publish(Kind.Message, { h: channel(i + 1) }, "Hello"));
-  await times(60, (i) => author(i).publish(Kind.Message, { h: "general" }, `Message **${i}**`));
-  await owner.publish(Kind.Message, { h: "general" }, "the latest");
+  await times(14, (i) => sam.publish(Kind.JoinRequest, { h: channel(i) }));
+  await times(199, (i) => author(i).publish(Kind.Chat, { h: channel(i + 1) }, "Hello"));
+  await times(60, (i) => author(i).publish(Kind.Chat, { h: "general" }, `Message **${i}**`));
+  await owner.publish(Kind.Chat, { h: "general" }, "the latest");
   await sam.post("/api/read", { marks: [{ channel: "general" }] });
 
   const page = await openAs(await newPage(), sam);
@@ -67,7 +67,7 @@ test("a member of 14 of 200 channels reloads with at most 15 requests and 500 ev
   await page.reload();
   await loaded();
   // A live message comes after everything that the page has asked for.
-  await owner.publish(Kind.Message, { h: channel(1) }, "live");
+  await owner.publish(Kind.Chat, { h: channel(1) }, "live");
   await expect(link(page, "2 unread")).toBeVisible();
 
   const { metrics } = await devtools.send("Performance.getMetrics");

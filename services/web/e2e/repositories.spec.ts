@@ -8,7 +8,7 @@ import { button, field, link, message, openAs, openScreen, submitDialog, test } 
 test("a member creates a repository, pushes to it and reads it", async ({ owner, newPage }) => {
   const priya = await owner.addMember("Priya Nair");
   await owner.publish(Kind.CreateChannel, { h: "shop", name: "shop" });
-  await priya.publish(Kind.JoinChannel, { h: "shop" });
+  await priya.publish(Kind.JoinRequest, { h: "shop" });
   const path = `/git/${priya.pubkey}/checkout`;
   const page = await openAs(await newPage(), priya);
   const scripts: string[] = [];
@@ -60,7 +60,7 @@ test("a member creates a repository, pushes to it and reads it", async ({ owner,
   await button(page, "Create").click();
   await expect(page.getByRole("dialog").getByRole("alert")).toContainText("already have");
   await page.keyboard.press("Escape");
-  await owner.publish(Kind.RemoveFromChannel, { h: "shop", p: priya.pubkey });
+  await owner.publish(Kind.RemoveUser, { h: "shop", p: priya.pubkey });
   await link(page, "Takes payments").click();
   await expect(page.getByText("Repository not found")).toBeVisible();
   await expect(page.getByText("The service that takes payments")).toBeHidden();
@@ -97,7 +97,7 @@ const hostile: Commit = {
 
 test("a hostile repository runs nothing, loads nothing and hides nothing", async ({ owner, browser }) => {
   await owner.publish(Kind.CreateChannel, { h: "shop", name: "shop" });
-  await owner.publish(Kind.Repository, { d: "trap", "buzz-channel": "shop" });
+  await owner.publish(Kind.GitRepository, { d: "trap", "buzz-channel": "shop" });
   const path = `/git/${owner.pubkey}/trap`;
   push(owner, path, [hostile], ["main", "main:refs/heads/<b>\u202Ex"]);
 
@@ -166,7 +166,7 @@ test("a hostile repository runs nothing, loads nothing and hides nothing", async
 
 test("a long document reads as it does on GitHub", async ({ owner, newPage }) => {
   await owner.publish(Kind.CreateChannel, { h: "shop", name: "shop" });
-  await owner.publish(Kind.Repository, { d: "docs", "buzz-channel": "shop" });
+  await owner.publish(Kind.GitRepository, { d: "docs", "buzz-channel": "shop" });
   const filler = "Some words to read.\n\n".repeat(900);
   const files = {
     "120000|README.md": "lib/README.md",

@@ -30,7 +30,7 @@ test("the sign-up screens are accessible", async ({ owner, newPage }) => {
   await page.getByRole("checkbox").check();
   await button(page, "Continue").click();
   await page.getByLabel("I accept").check();
-  await owner.publish(Kind.RemoveMember, { p: admin.pubkey }); // which ends the invite
+  await owner.publish(Kind.RelayRemoveMember, { p: admin.pubkey }); // which ends the invite
   await button(page, "Accept invite").click();
   await check(page, "join", "This invite is not valid");
   await link(page, "Not now").click();
@@ -57,14 +57,10 @@ test("the workspace screens are accessible", async ({ owner, newPage }) => {
   await page.keyboard.press("ControlOrMeta+/");
   await check(page, "shortcuts", "Show this list");
   await page.keyboard.press("Escape");
-  const root = await owner.publish(
-    Kind.Message,
-    { h: "engineering" },
-    "Who can review the **retry budget**?",
-  );
-  await team.tomas.publish(Kind.Message, { h: "engineering", e: [root, "", "reply"] }, "I can, after lunch.");
+  const root = await owner.publish(Kind.Chat, { h: "engineering" }, "Who can review the **retry budget**?");
+  await team.tomas.publish(Kind.Chat, { h: "engineering", e: [root, "", "reply"] }, "I can, after lunch.");
   await team.priya.publish(
-    Kind.Message,
+    Kind.Chat,
     { h: "incidents", p: owner.pubkey },
     "@Maya Chen, is the write-up fine?",
   );
@@ -105,8 +101,8 @@ test("the composer, forums, canvases and repositories are accessible", async ({ 
   const { priya } = await seed(owner);
   await owner.addMember("Priya Nair");
   const h = "engineering";
-  await priya.publish(Kind.Message, { h }, "> הציטוט הזה נקרא מימין לשמאל");
-  await priya.publish(Kind.Message, { h }, `\`\`\`sh\n${"make test\n".repeat(30)}\`\`\``);
+  await priya.publish(Kind.Chat, { h }, "> הציטוט הזה נקרא מימין לשמאל");
+  await priya.publish(Kind.Chat, { h }, `\`\`\`sh\n${"make test\n".repeat(30)}\`\`\``);
   const page = await openAs(await newPage(), owner);
   await link(page, h).click();
   await button(page, "Preview").click();

@@ -50,8 +50,8 @@ test("messages from Slack show their authors, and files that a later import adds
     writeFileSync(`${dir}/export.zip`, zip({ ...slackExport, ...uploads }));
     run("bin/apiary", "import", "slack", new URL(owner.origin).hostname, `${dir}/export.zip`, ...flags);
   }
-  const [first] = await owner.post<{ tags: string[][] }[]>("/query", [{ kinds: [Kind.Message] }]);
-  await owner.publish(Kind.JoinChannel, { h: first?.tags[0]?.[1] ?? "" });
+  const [first] = await owner.post<{ tags: string[][] }[]>("/query", [{ kinds: [Kind.Chat] }]);
+  await owner.publish(Kind.JoinRequest, { h: first?.tags[0]?.[1] ?? "" });
   const page = await openAs(await newPage(), owner);
 
   await link(page, "launch").click();

@@ -18,10 +18,10 @@ const go = (page: Page, name: string) => link(page.getByRole("navigation"), name
 /** Creates the channels general, where the app opens, and sales. It returns a member of both. */
 async function setUp(owner: Client) {
   const sam = await owner.addMember("Sam");
-  await owner.publish(Kind.Profile, {}, JSON.stringify({ name: "Alice" }));
+  await owner.publish(Kind.Metadata, {}, JSON.stringify({ name: "Alice" }));
   for (const name of ["general", h]) {
     await owner.publish(Kind.CreateChannel, { h: name, name });
-    await sam.publish(Kind.JoinChannel, { h: name });
+    await sam.publish(Kind.JoinRequest, { h: name });
   }
   return sam;
 }
@@ -29,7 +29,7 @@ async function setUp(owner: Client) {
 /** Publishes numbered messages, and returns their IDs by number. */
 async function post(author: Client, count: number, tags: Parameters<Client["publish"]>[1] = { h }) {
   const ids = [""];
-  for (let n = 1; n <= count; n++) ids.push(await author.publish(Kind.Message, tags, `note ${n}.`));
+  for (let n = 1; n <= count; n++) ids.push(await author.publish(Kind.Chat, tags, `note ${n}.`));
   return ids;
 }
 
@@ -44,7 +44,7 @@ test("a channel opens at the first unread message, and only what was on screen i
   newPage,
 }) => {
   const sam = await setUp(owner);
-  const root = await sam.publish(Kind.Message, { h }, "my question");
+  const root = await sam.publish(Kind.Chat, { h }, "my question");
   await post(owner, 60);
   const [page, phone] = [await openAs(await newPage(), sam), await openAs(await newPage(), sam)];
   await expect(badge(phone)).toHaveText("60 unread");
@@ -54,7 +54,7 @@ test("a channel opens at the first unread message, and only what was on screen i
     await expect(numbered(page, 1)).toBeInViewport();
     await expect(page.getByRole("log").getByText("New", { exact: true })).toBeInViewport();
     await expect(badge(phone)).toHaveText(/^[2-5]\d unread/);
-    await owner.publish(Kind.Message, { h, p: sam.pubkey }, "while scrolled up");
+    await owner.publish(Kind.Chat, { h, p: sam.pubkey }, "while scrolled up");
     await expect(link(page, "sales")).toContainText("1 for you");
     await expect(async () => {
       await page.getByRole("log").evaluate(async (log) => {
@@ -69,7 +69,7 @@ test("a channel opens at the first unread message, and only what was on screen i
   await test.step("a message that is marked unread stays so while it is on screen", async () => {
     await act(numbered(page, 59), "Mark unread");
     await expect(badge(phone)).toHaveText("3 unread");
-    await owner.publish(Kind.Message, { h }, "one more");
+    await owner.publish(Kind.Chat, { h }, "one more");
     await expect(message(page, "one more")).toBeInViewport();
     await expect(button(page, "4 new messages")).toBeVisible();
     expect(await stored(sam)).toBe(4);
@@ -79,7 +79,7 @@ test("a channel opens at the first unread message, and only what was on screen i
 
   await test.step("a mention in an older thread is unread until the thread is read", async () => {
     await go(page, "general");
-    await owner.publish(Kind.Message, { ...replyTo(root), p: sam.pubkey }, "the answer");
+    await owner.publish(Kind.Chat, { ...replyTo(root), p: sam.pubkey }, "the answer");
     await go(page, "sales 1 unread");
     await expect(message(page, "one more")).toBeInViewport();
     await expect(link(page, "1 new in threads")).toBeVisible();
@@ -93,12 +93,12 @@ test("a channel opens at the first unread message, and only what was on screen i
   });
 
   await test.step("unread follows arrival, not the sender's clock", async () => {
-    await owner.publish(Kind.Message, { h }, "from the future", now() + 300);
+    await owner.publish(Kind.Chat, { h }, "from the future", now() + 300);
     await expect(message(page, "from the future")).toBeInViewport();
     await expect.poll(() => stored(sam)).toBe(0);
     await go(page, "general");
-    await owner.publish(Kind.Message, { h, p: sam.pubkey }, "written offline", now() - 600);
-    await owner.publish(Kind.Message, { h }, "on time");
+    await owner.publish(Kind.Chat, { h, p: sam.pubkey }, "written offline", now() - 600);
+    await owner.publish(Kind.Chat, { h }, "on time");
     await go(page, "sales 2 unread");
     await expect(page.getByRole("article")).toContainText(["from the future", "written offline", "on time"]);
     await expect(badge(phone)).toBeHidden();
@@ -129,10 +129,10 @@ test("a mention raises an alert, unless its channel is muted", async ({ owner, n
   await expect(page.getByText("No messages yet")).toBeVisible();
   await page.evaluate("window.away = true");
 
-  await owner.publish(Kind.Message, { h: "general" }, "small talk");
+  await owner.publish(Kind.Chat, { h: "general" }, "small talk");
   await expect(page).toHaveTitle("• general · Apiary");
-  await owner.publish(Kind.Message, { h, p: sam.pubkey }, "muted");
-  await owner.publish(Kind.Message, { h: "general", p: sam.pubkey }, "urgent");
+  await owner.publish(Kind.Chat, { h, p: sam.pubkey }, "muted");
+  await owner.publish(Kind.Chat, { h: "general", p: sam.pubkey }, "urgent");
   await expect(page).toHaveTitle("(2) general · Apiary");
   await expect(page.locator("link[rel=icon]")).toHaveAttribute("href", /^data:image\/png/);
   await expect.poll(() => alerts).toEqual(["Alice in #general: urgent"]);
@@ -150,7 +150,7 @@ test("a mention raises an alert, unless its channel is muted", async ({ owner, n
     owner.sign(Kind.OpenConversation, [["p", sam.pubkey]]),
   );
   await owner.publish(
-    Kind.Message,
+    Kind.Chat,
     { h: JSON.parse(opened.message.replace("response:", "")).channel_id },
     "psst",
   );
@@ -162,7 +162,7 @@ test("search results and links show a message in its conversation", async ({ own
   await setUp(owner);
   const ids = await post(owner, 130);
   const replies = await post(owner, 3, replyTo(ids[20] as string));
-  const hit = await owner.publish(Kind.Message, replyTo(ids[20] as string), "needle");
+  const hit = await owner.publish(Kind.Chat, replyTo(ids[20] as string), "needle");
   await post(owner, 56, replyTo(ids[20] as string));
   const page = await openAs(await newPage(), owner);
   await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
@@ -204,9 +204,9 @@ test("search results and links show a message in its conversation", async ({ own
 
 test("deleting a thread's first message keeps its replies reachable", async ({ owner, newPage }) => {
   const sam = await setUp(owner);
-  const root = await sam.publish(Kind.Message, { h }, "my question");
-  await owner.publish(Kind.Message, replyTo(root), "the answer");
-  await sam.publish(Kind.Deletion, { h, e: await sam.publish(Kind.Message, { h }, "no replies") });
+  const root = await sam.publish(Kind.Chat, { h }, "my question");
+  await owner.publish(Kind.Chat, replyTo(root), "the answer");
+  await sam.publish(Kind.Deletion, { h, e: await sam.publish(Kind.Chat, { h }, "no replies") });
   const page = await openAs(await newPage(), sam);
   await go(page, "sales");
   await act(message(page, "my question"), "Delete");
@@ -218,18 +218,18 @@ test("deleting a thread's first message keeps its replies reachable", async ({ o
   await link(page, "View replies").click();
   await say(threadPane(page), "thanks");
   await expect
-    .poll(() => sam.post("/count", [{ kinds: [Kind.Message], "#e": [root] }]))
+    .poll(() => sam.post("/count", [{ kinds: [Kind.Chat], "#e": [root] }]))
     .toMatchObject({ count: 2 });
   await expect(threadPane(page).getByRole("article")).toContainText(["was deleted", "the answer", "thanks"]);
 });
 
 test("losing one channel leaves the others live", async ({ owner, newPage }) => {
   const sam = await setUp(owner);
-  await owner.publish(Kind.Message, { h }, "soon gone");
+  await owner.publish(Kind.Chat, { h }, "soon gone");
   const page = await openAs(await newPage(), sam);
   await expect(page).toHaveTitle("• general · Apiary");
   await owner.publish(9008, { h });
   await expect(page).toHaveTitle("general · Apiary");
-  await owner.publish(Kind.Message, { h: "general" }, "still here");
+  await owner.publish(Kind.Chat, { h: "general" }, "still here");
   await expect(message(page, "still here")).toBeVisible();
 });

@@ -10,7 +10,7 @@ test("an admin manages webhooks, and the sample incident is one thread", async (
 }) => {
   const priya = await owner.addMember("Priya");
   await owner.publish(Kind.CreateChannel, { h: "incidents", name: "incidents" });
-  await priya.publish(Kind.JoinChannel, { h: "incidents" });
+  await priya.publish(Kind.JoinRequest, { h: "incidents" });
   startAgent(await owner.post("/api/agents", { name: "Scout", channels: ["incidents"] }));
   await seedIncident(owner, priya);
   const page = await openAs(await newPage(), owner);

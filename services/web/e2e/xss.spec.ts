@@ -36,22 +36,22 @@ test("payloads in user-controlled fields are inert even without the CSP", async 
   await owner.describeCommunity(payload, payload);
   const mallory = await owner.addMember(payload, payload);
   await owner.publish(
-    Kind.Profile,
+    Kind.Metadata,
     {},
     JSON.stringify({ name: { payload }, about: [1], picture: "http://tracker.localhost/" }),
   );
   await mallory.publish(Kind.CreateChannel, { h, name: payload, about: payload });
   const e = await mallory.publish(
-    Kind.Message,
+    Kind.Chat,
     { h, p: mallory.pubkey, imeta: await mallory.upload(payload, svg) },
     markdown,
   );
-  await mallory.publish(Kind.Edit, { h, e }, markdown);
+  await mallory.publish(Kind.MessageEdit, { h, e }, markdown);
   await mallory.publish(Kind.Reaction, { h, e }, payload);
   await mallory.publish(Kind.Report, { e: [e, "spam"], p: mallory.pubkey }, payload);
-  await mallory.publish(Kind.UpdatePins, { h, e });
-  const mention = await mallory.publish(Kind.Message, { h, p: owner.pubkey }, payload);
-  await mallory.publish(Kind.Message, { h, e: [mention, "", "reply"] }, payload);
+  await mallory.publish(Kind.UpdatePinList, { h, e });
+  const mention = await mallory.publish(Kind.Chat, { h, p: owner.pubkey }, payload);
+  await mallory.publish(Kind.Chat, { h, e: [mention, "", "reply"] }, payload);
   const d = randomUUID();
   const steps = [{ id: "a", name: payload, action: "request_approval", from: "any", message: payload }];
   await mallory.publish(
@@ -126,19 +126,19 @@ test("payloads in forums, diffs, canvases, repositories and the composer are ine
   const h = "general";
   const mallory = await owner.addMember(payload);
   const agent = await owner.addMember("Helper");
-  await agent.publish(Kind.Profile, { auth: mallory.attest(agent.pubkey) }, '{"name":"Helper"}', now() + 1);
+  await agent.publish(Kind.Metadata, { auth: mallory.attest(agent.pubkey) }, '{"name":"Helper"}', now() + 1);
   await owner.publish(Kind.CreateChannel, { h, name: h, channel_type: "forum" });
-  await mallory.publish(Kind.JoinChannel, { h });
+  await mallory.publish(Kind.JoinRequest, { h });
   const links = `#${payload} nostr:${npubEncode(mallory.pubkey)}`;
   await agent.publish(Kind.ForumPost, { h, channel: [h, payload] }, `# ${payload}\n${links} ${markdown}`);
   const diff = { h, repo: 'https://example.com/"onclick=alert(1)', commit: "abcdef0", file: payload };
   await mallory.publish(
-    Kind.Diff,
+    Kind.MessageDiff,
     { ...diff, description: payload, branch: [payload, payload] },
     `\`\`\`\n${payload}`,
   );
   await mallory.publish(Kind.Canvas, { h }, `${markdown}\n\n${payload.repeat(400)}`); // long enough for the worker
-  await mallory.publish(Kind.Repository, { d: "site", "buzz-channel": h, description: payload });
+  await mallory.publish(Kind.GitRepository, { d: "site", "buzz-channel": h, description: payload });
 
   const page = await browser.newPage({ bypassCSP: true });
   const alerts: string[] = [];

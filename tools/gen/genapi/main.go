@@ -1,4 +1,5 @@
-// Command genapi writes the OpenAPI file from the declarations in pkg/api:
+// Command genapi writes the OpenAPI file from the declarations in pkg/api, and the web app's kinds
+// from the registry in pkg/nostr/kind:
 //
 //	genapi [ROOT]
 //
@@ -23,17 +24,27 @@ import (
 // Paths relative to the root of the repository.
 const (
 	outputFile = "services/docs/reference/openapi.yaml"
+	kindsFile  = "services/web/src/relay/kinds.ts"
 	chartFile  = "charts/apiary/Chart.yaml"
 )
 
 func main() {
 	flag.Parse()
-	root := cmp.Or(flag.Arg(0), ".")
-	text, err := generate(root)
-	if err == nil {
-		err = os.WriteFile(filepath.Join(root, outputFile), []byte(text), 0o644) //nolint:gosec // part of the repository
+	os.Exit(cli.Report(os.Stderr, "genapi", run(cmp.Or(flag.Arg(0), "."))))
+}
+
+func run(root string) error {
+	openAPI, err := generate(root)
+	if err != nil {
+		return err
 	}
-	os.Exit(cli.Report(os.Stderr, "genapi", err))
+	for name, text := range map[string]string{outputFile: openAPI, kindsFile: generateKinds()} {
+		err := os.WriteFile(filepath.Join(root, name), []byte(text), 0o644) //nolint:gosec // part of the repository
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func generate(root string) (string, error) {

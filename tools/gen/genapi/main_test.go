@@ -18,3 +18,9 @@ func TestOpenAPIFile_IsUpToDate(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, want, string(got), `run "make gen-api"`)
 }
+
+func TestKindsFile_IsUpToDate(t *testing.T) {
+	got, err := os.ReadFile(filepath.Join(repo.Root(t), kindsFile))
+	require.NoError(t, err)
+	require.Equal(t, generateKinds(), string(got), `run "make gen-api"`)
+}

@@ -77,7 +77,7 @@ async function finish(answer: URLSearchParams, { state, secret }: Partial<Pendin
 export async function fillProfile() {
   const { name, picture } = useSession.getState().companyProfile ?? {};
   if (!name) return;
-  const [existing] = await query({ kinds: [Kind.Profile], authors: [me()] });
+  const [existing] = await query({ kinds: [Kind.Metadata], authors: [me()] });
   if (!existing) {
     const file = picture && new File([new Uint8Array(base64.decode(picture))], "picture");
     const uploaded = file ? await upload(file).catch(console.warn) : undefined;

@@ -6,7 +6,7 @@ import { isHex32, Kind, parseObject } from "../relay/events";
 import { sign } from "../relay/session";
 
 export async function createRecoveryCode(): Promise<string> {
-  const consent = await sign(Kind.HttpAuth, [["recover", location.host]]);
+  const consent = await sign(Kind.HTTPAuth, [["recover", location.host]]);
   return base64urlnopad.encode(utf8ToBytes(JSON.stringify(consent)));
 }
 

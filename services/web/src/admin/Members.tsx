@@ -132,7 +132,7 @@ function MemberMenu({ person }: { person: Profile }) {
   if (role === "owner" || (role === "admin" && !isOwner)) return null;
   const assignable = isOwner ? ["admin", "member", "guest"] : ["member", "guest"];
   const assign = (nextRole: string) =>
-    publish(role ? Kind.ChangeRole : Kind.AddMember, [
+    publish(role ? Kind.RelayChangeRole : Kind.RelayAddMember, [
       ["p", person.pubkey],
       ["role", nextRole],
     ]).catch(showError);
@@ -190,7 +190,7 @@ function confirmRemove({ name, pubkey }: Profile) {
     body: "They will leave all of their channels, but can join again with an invite.",
     submit: "Remove",
     destructive: true,
-    onSubmit: () => publish(Kind.RemoveMember, [["p", pubkey]]),
+    onSubmit: () => publish(Kind.RelayRemoveMember, [["p", pubkey]]),
   });
 }
 

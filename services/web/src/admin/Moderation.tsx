@@ -51,11 +51,13 @@ async function fetchCases([, status]: [string, string]): Promise<Case[]> {
   const reports = await api("GET /moderation/reports", { query: { status } });
   const ids = reports.map(({ target }) => target).filter(isHex32);
   const events =
-    ids.length > 0 ? (await query({ ids }, { kinds: [Kind.Edit], "#e": ids })).sort(oldestFirst) : [];
+    ids.length > 0 ? (await query({ ids }, { kinds: [Kind.MessageEdit], "#e": ids })).sort(oldestFirst) : [];
   return reports.map((report) => ({
     ...report,
     message: events.find(({ id }) => id === report.target),
-    edit: events.findLast((event) => event.kind === Kind.Edit && tagValue(event, "e") === report.target),
+    edit: events.findLast(
+      (event) => event.kind === Kind.MessageEdit && tagValue(event, "e") === report.target,
+    ),
   }));
 }
 
@@ -153,7 +155,7 @@ function Target({ target, target_kind, message, edit }: Case) {
 function Restrictions() {
   const result = useApi("GET /moderation/restricted", { query: { limit: 500 } });
   const lift = async ({ banned, pubkey }: Restriction) => {
-    await publish(banned ? Kind.Unban : Kind.LiftTimeout, [["p", pubkey]]);
+    await publish(banned ? Kind.Unban : Kind.Untimeout, [["p", pubkey]]);
     await result.mutate();
   };
   if (result.data?.length === 0) return <Empty icon={ShieldCheck} title="No bans or timeouts" />;

@@ -79,16 +79,34 @@ export const commonActions = [
 export const actionLabel = (action: string) => actionLabels.get(action) ?? humanize(action);
 
 const kindLabels = new Map<number, string>([
-  // Most of the app's names for kinds read well, such as "ForumPost".
+  // Most names of kinds read well, such as "ForumPost".
   ...Object.entries(Kind).map(([name, kind]): [number, string] => [
     kind,
-    humanize(name.replace(/\B[A-Z]/g, " $&").toLowerCase()),
+    humanize(name.replace(/([a-z])([A-Z])/g, "$1 $2").toLowerCase()),
   ]),
-  [Kind.Members, "Member list"],
-  [Kind.Channel, "Channel details"],
+  [Kind.Metadata, "Profile"],
+  [Kind.Chat, "Message"],
+  [Kind.MessageEdit, "Edit"],
+  [Kind.MessageDiff, "Diff"],
+  [Kind.RelayMemberAdded, "Member added"],
+  [Kind.RelayMemberRemoved, "Member removed"],
+  [Kind.MemberAdded, "Added to channel"],
+  [Kind.MemberRemoved, "Removed from channel"],
+  [Kind.PutUser, "Add to channel"],
+  [Kind.RemoveUser, "Remove from channel"],
+  [Kind.EditMetadata, "Edit channel"],
+  [Kind.DeleteEvent, "Remove message"],
+  [Kind.JoinRequest, "Join channel"],
+  [Kind.LeaveRequest, "Leave channel"],
+  [Kind.RelayAddMember, "Add member"],
+  [Kind.RelayRemoveMember, "Remove member"],
+  [Kind.RelayChangeRole, "Change role"],
+  [Kind.Untimeout, "Lift timeout"],
+  [Kind.RelayMembers, "Member list"],
+  [Kind.ChannelMetadata, "Channel details"],
   [Kind.ChannelPins, "Pinned messages"],
-  [Kind.AppData, "Personal settings"],
-  [Kind.RichMessage, "Message"],
+  [Kind.ReadState, "Personal settings"],
+  [Kind.StreamMessageV2, "Message"],
   [Kind.SystemMessage, "Channel notice"],
 ]);
 

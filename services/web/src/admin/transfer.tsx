@@ -21,7 +21,7 @@ export async function transfer({ pubkey, successor, mode, recovery_code }: Trans
   const tags = [["-"], ["p", pubkey], ["transfer", mode ?? ""]];
   if (successor) tags.push(["replaced-by", successor]);
   if (recovery_code) tags.push(["recovery-code", recovery_code]);
-  const response = await publish(Kind.ArchiveIdentity, tags);
+  const response = await publish(Kind.IdentityArchiveRequest, tags);
   await reload("GET /api/transfers");
   if (response.pending)
     showWarning("Nothing has changed yet. Another admin must approve this under Members, Approvals.");

@@ -140,14 +140,14 @@ export function openAddChannels({ name, pubkey, channels }: Agent) {
     submit: "Add",
     onSubmit: (field) => {
       if (!field("channels")) throw new Error("Select at least one channel.");
-      const add = (id: string) => changeChannel(Kind.AddToChannel, ["h", id], ["p", pubkey], ["role", "bot"]);
+      const add = (id: string) => changeChannel(Kind.PutUser, ["h", id], ["p", pubkey], ["role", "bot"]);
       return Promise.all(split(field("channels")).map(add)).finally(refresh);
     },
   });
 }
 
 export const removeFromChannel = ({ pubkey }: Agent, channel: string) =>
-  changeChannel(Kind.RemoveFromChannel, ["h", channel], ["p", pubkey]).then(refresh);
+  changeChannel(Kind.RemoveUser, ["h", channel], ["p", pubkey]).then(refresh);
 
 export function confirmNewToken({ name, pubkey }: Agent, onToken: OnToken) {
   openForm({

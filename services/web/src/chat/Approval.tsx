@@ -145,11 +145,11 @@ export function Decision({ channel: id, approval, onDecided }: DecisionProps) {
       </Text>
       <Group gap="xs">
         {!isOwnRequest && (
-          <ActionButton variant="filled" leftSection={<Check />} action={() => decide(Kind.Approve)}>
+          <ActionButton variant="filled" leftSection={<Check />} action={() => decide(Kind.GrantApproval)}>
             Approve
           </ActionButton>
         )}
-        <ActionButton leftSection={<X />} action={() => decide(Kind.Deny)}>
+        <ActionButton leftSection={<X />} action={() => decide(Kind.DenyApproval)}>
           Deny
         </ActionButton>
       </Group>

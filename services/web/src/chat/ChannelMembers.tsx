@@ -74,7 +74,7 @@ function ChannelMembers({ id }: { id: string }) {
 }
 
 async function removeMember(channel: string, pubkey: string) {
-  const response = await publish(Kind.RemoveFromChannel, [
+  const response = await publish(Kind.RemoveUser, [
     ["h", channel],
     ["p", pubkey],
   ]);

@@ -27,7 +27,7 @@ interface ComposerProps {
 }
 
 function kindFor({ channel, thread }: ComposerProps): number {
-  if (channel.layout !== "forum") return Kind.Message;
+  if (channel.layout !== "forum") return Kind.Chat;
   return thread ? Kind.ForumComment : Kind.ForumPost;
 }
 
@@ -146,7 +146,7 @@ export function Composer({ channel, thread }: ComposerProps) {
           <>
             {title}
             {uploads.list}
-            {thread && kind === Kind.Message && content && (
+            {thread && kind === Kind.Chat && content && (
               <Checkbox
                 size="xs"
                 p={4}

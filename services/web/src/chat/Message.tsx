@@ -6,7 +6,16 @@ import { memo, useState } from "react";
 import { Link } from "wouter";
 import { openProfile } from "../account/profile";
 import { AgentWork, ReplySteps } from "../agents";
-import { authorOf, type Event, Kind, parseObject, tagValue, tagValues, webhookName } from "../relay/events";
+import {
+  authorOf,
+  type Event,
+  Kind,
+  parseObject,
+  tagValue,
+  tagValues,
+  threadSummaryKind,
+  webhookName,
+} from "../relay/events";
 import { attachmentsOf } from "../relay/media";
 import { me } from "../relay/session";
 import { PushNotice } from "../repositories/PushNotice";
@@ -61,7 +70,7 @@ function useMentionsMe(event: Event, edit = event): boolean {
 
 function summaryOf(annotations: Event[]) {
   return parseObject<{ descendant_count: number; last_reply_at: number; participants: string[] }>(
-    annotations.findLast(({ kind }) => kind === Kind.ThreadSummary)?.content,
+    annotations.findLast(({ kind }) => kind === threadSummaryKind)?.content,
   );
 }
 
@@ -79,7 +88,7 @@ export const Message = memo(function Message({ event, channel, inThread, follows
   const annotations = useAnnotations(channel.id, event.id);
   const unsent = useOutbox(({ events }) => events.some(({ id }) => id === event.id));
   const fromRelay = usePeople(({ relayKey }) => relayKey === authorOf(event));
-  const edit = annotations.findLast(({ kind }) => kind === Kind.Edit);
+  const edit = annotations.findLast(({ kind }) => kind === Kind.MessageEdit);
   const reactions = annotations.filter(({ kind }) => kind === Kind.Reaction);
   const mentioned = useMentionsMe(event, edit);
   const followsThread = useHasThreadLink(channel, follows ?? event.id) && !inThread;
@@ -208,7 +217,7 @@ export function MessageBody({ event, edit, linked }: BodyProps) {
           {linked ? <Link to={channelPath(tagValue(event, "h"), event.id)}>{title}</Link> : title}
         </h2>
       )}
-      {event.kind === Kind.Diff ? (
+      {event.kind === Kind.MessageDiff ? (
         <Diff event={event} patch={text} />
       ) : (
         <RichText text={text} references={references} syntax={syntaxOf(event)} />

@@ -53,8 +53,7 @@ function confirmDelete(message: Event) {
     body: "It will be removed for everyone. This cannot be undone.",
     submit: "Delete",
     destructive: true,
-    onSubmit: () =>
-      publish(message.pubkey === me() ? Kind.Deletion : Kind.RemoveMessage, referenceTo(message)),
+    onSubmit: () => publish(message.pubkey === me() ? Kind.Deletion : Kind.DeleteEvent, referenceTo(message)),
   });
 }
 
@@ -97,7 +96,10 @@ async function copy(what: string, value: string) {
 
 function draftOf(message: Event) {
   const annotations = feedOf(tagValue(message, "h")).timeline.annotations.get(message.id);
-  return draftFor(message, (annotations?.findLast(({ kind }) => kind === Kind.Edit) ?? message).content);
+  return draftFor(
+    message,
+    (annotations?.findLast(({ kind }) => kind === Kind.MessageEdit) ?? message).content,
+  );
 }
 
 interface Action {
@@ -196,7 +198,7 @@ function Sheet(props: ActionsProps) {
   const [level, setLevel] = useState<"first" | "more" | "emoji">("first");
   const { frequent, personal, weighty } = useActions(props);
   const annotations = useAnnotations(channel.id, message.id);
-  const { content } = annotations.findLast(({ kind }) => kind === Kind.Edit) ?? message;
+  const { content } = annotations.findLast(({ kind }) => kind === Kind.MessageEdit) ?? message;
   const reactions = annotations.filter(({ kind }) => kind === Kind.Reaction);
   const finish = (action: () => unknown) => {
     modals.close(sheetId);

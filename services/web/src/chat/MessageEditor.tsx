@@ -25,7 +25,7 @@ let focusKey: string | undefined;
 /** Identifies a row. The first message of a thread has one in each pane. */
 export const editKey = (message: Event, inThread: boolean) => `${message.id}:${inThread}`;
 
-export const isEditable = (message: Event) => message.pubkey === me() && message.kind !== Kind.Diff;
+export const isEditable = (message: Event) => message.pubkey === me() && message.kind !== Kind.MessageDiff;
 
 export const useIsEditing = (key: string) => useEdits((edits) => Boolean(edits[key]));
 
@@ -101,7 +101,10 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
       ...tagsNamed(message, "syntax"),
       ...tagsNamed(message, "imeta"),
     ];
-    await publish(Kind.Edit, tags, content, Math.max(now(), current.created_at + 1)).then(close, showError);
+    await publish(Kind.MessageEdit, tags, content, Math.max(now(), current.created_at + 1)).then(
+      close,
+      showError,
+    );
     setBusy(false);
   };
 

@@ -68,7 +68,7 @@ export function MessageList(props: ListProps) {
 }
 
 const noticesByKind: Record<number, typeof KeyNotice> = {
-  [Kind.Edit]: EditNotice,
+  [Kind.MessageEdit]: EditNotice,
   [Kind.HuddleStarted]: CallNotice,
 };
 

@@ -21,7 +21,12 @@ const maxChanges = 3;
 
 function Row({ event, icon: Icon, children }: PropsWithChildren<{ event: Event; icon: LucideIcon }>) {
   return (
-    <div className="message notice" role="note" tabIndex={-1} data-mentioned={event.kind === Kind.Edit}>
+    <div
+      className="message notice"
+      role="note"
+      tabIndex={-1}
+      data-mentioned={event.kind === Kind.MessageEdit}
+    >
       <Icon />
       <div className="sentence">
         {children} <Time event={event} />
@@ -75,7 +80,9 @@ function Predicate({ type, targets, topic }: Change) {
 /** An edit that mentions the user. The message itself can be far above, or in a thread. */
 export function EditNotice({ event }: { event: Event }) {
   const target = tagValue(event, "e");
-  const latest = useAnnotations(tagValue(event, "h"), target).findLast(({ kind }) => kind === Kind.Edit);
+  const latest = useAnnotations(tagValue(event, "h"), target).findLast(
+    ({ kind }) => kind === Kind.MessageEdit,
+  );
   return (
     <>
       <Row event={event} icon={AtSign}>

@@ -27,7 +27,7 @@ export function Outsider({ channel, pubkey, sent, onAdded }: OutsiderProps) {
       ? "may miss this"
       : "will not see this";
   const add = async () => {
-    await changeChannel(Kind.AddToChannel, ["h", channel.id], ["p", pubkey]);
+    await changeChannel(Kind.PutUser, ["h", channel.id], ["p", pubkey]);
     refreshLists();
     onAdded(pubkey);
     if (sent)

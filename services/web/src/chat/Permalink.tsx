@@ -9,7 +9,7 @@ import { Header } from "../ui/layout";
 import { Async, Empty } from "../ui/states";
 
 async function findMessage([, id]: [string, string]) {
-  const [message] = isHex32(id) ? await query({ ids: [id], kinds: [...rowKinds, Kind.Edit] }) : [];
+  const [message] = isHex32(id) ? await query({ ids: [id], kinds: [...rowKinds, Kind.MessageEdit] }) : [];
   return message && tagValue(message, "h") ? message : null;
 }
 

@@ -22,7 +22,7 @@ async function fetchPinned({ channel, pinned }: { channel: string; pinned: strin
   const scope = { "#h": [channel] };
   const events = await queryStored(
     { ...scope, kinds: messageKinds, ids: pinned },
-    { ...scope, kinds: [Kind.Edit], "#e": pinned },
+    { ...scope, kinds: [Kind.MessageEdit], "#e": pinned },
   );
   return events.sort(oldestFirst);
 }
@@ -52,7 +52,7 @@ function PinnedList({ id }: { id: string }) {
 }
 
 function PinnedItem({ channel, target, events }: { channel: Channel; target: string; events: Event[] }) {
-  const message = events.find(({ id, kind }) => id === target && kind !== Kind.Edit);
+  const message = events.find(({ id, kind }) => id === target && kind !== Kind.MessageEdit);
   if (!message) {
     return (
       <Group className="card" justify="space-between" wrap="nowrap">
@@ -61,7 +61,7 @@ function PinnedItem({ channel, target, events }: { channel: Channel; target: str
       </Group>
     );
   }
-  const edit = events.findLast((event) => event.kind === Kind.Edit && tagValue(event, "e") === target);
+  const edit = events.findLast((event) => event.kind === Kind.MessageEdit && tagValue(event, "e") === target);
   return (
     <Stack className="card" gap={6}>
       <Group justify="space-between" wrap="nowrap">

@@ -8,7 +8,7 @@ import { IconButton, showError } from "../ui/actions";
 async function setPinned(channel: Channel, id: string, pinned: boolean) {
   const [list] = await queryStored({ kinds: [Kind.ChannelPins], "#d": [channel.id] });
   const others = (list?.tags ?? []).filter(([name, value]) => (name === "e" || name === "a") && value !== id);
-  await changeChannel(Kind.UpdatePins, ["h", channel.id], ...(pinned ? [["e", id], ...others] : others));
+  await changeChannel(Kind.UpdatePinList, ["h", channel.id], ...(pinned ? [["e", id], ...others] : others));
 }
 
 /** Returns the action that pins or unpins the event with the ID or address, if the user may. */

@@ -88,13 +88,13 @@ export function openEditChannel(channel: Channel, manages: boolean) {
         if (field("name") !== channel.name) tags.push(...nameTags(field("name")));
         if (Boolean(field("private")) !== isPrivate) tags.push([isPrivate ? "public" : "private"]);
       }
-      return changeChannel(Kind.EditChannel, ...tags);
+      return changeChannel(Kind.EditMetadata, ...tags);
     },
   });
 }
 
 export const setChannelRole = (channel: Channel, pubkey: string, role: string) =>
-  changeChannel(Kind.AddToChannel, ["h", channel.id], ["p", pubkey], ["role", role]);
+  changeChannel(Kind.PutUser, ["h", channel.id], ["p", pubkey], ["role", role]);
 
 /** A channel needs an owner, so its last owner hands it over or, if alone, archives it. */
 export async function confirmLeave(channel: Channel) {
@@ -125,14 +125,14 @@ export async function confirmLeave(channel: Channel) {
     onSubmit: async (field) => {
       if (needsSuccessor && !field("successor")) throw new Error("Select a new owner.");
       if (needsSuccessor) await setChannelRole(channel, field("successor"), "owner");
-      await changeChannel(Kind.LeaveChannel, ["h", channel.id]);
+      await changeChannel(Kind.LeaveRequest, ["h", channel.id]);
       if (channel.type === "private") navigate("/");
     },
   });
 }
 
 export const setArchived = (channel: Channel, archived: boolean) =>
-  changeChannel(Kind.EditChannel, ["h", channel.id], ["archived", String(archived)]);
+  changeChannel(Kind.EditMetadata, ["h", channel.id], ["archived", String(archived)]);
 
 export function confirmArchive(channel: Channel, reason = "") {
   openForm({
@@ -180,7 +180,7 @@ export function openAddPeople(channel: Channel) {
     submit: "Add",
     onSubmit: (field) =>
       Promise.all(
-        peopleTags(field("people")).map((tag) => changeChannel(Kind.AddToChannel, ["h", channel.id], tag)),
+        peopleTags(field("people")).map((tag) => changeChannel(Kind.PutUser, ["h", channel.id], tag)),
       ),
   });
 }

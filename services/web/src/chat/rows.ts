@@ -32,7 +32,8 @@ export function isHeaderless(row: Event): boolean {
   if (row.kind === Kind.ApprovalRequested) return Boolean(tagValue(row, "agent"));
   if (tagValue(row, "apiary:notice")) return !isAgentPush(row);
   return (
-    isPlaceholder(row) || ([Kind.SystemMessage, Kind.Edit, Kind.HuddleStarted] as number[]).includes(row.kind)
+    isPlaceholder(row) ||
+    ([Kind.SystemMessage, Kind.MessageEdit, Kind.HuddleStarted] as number[]).includes(row.kind)
   );
 }
 

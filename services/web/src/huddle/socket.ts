@@ -89,7 +89,7 @@ export function openSocket(channel: string, id: string, events: SocketEvents) {
   async function authenticate(challenge: string) {
     const challenged = socket;
     try {
-      const event = await sign(Kind.SocketAuth, [
+      const event = await sign(Kind.Auth, [
         ["relay", websocketUrl()],
         ["challenge", challenge],
       ]);

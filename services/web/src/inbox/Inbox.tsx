@@ -32,8 +32,8 @@ const maxUnreadMentions = 100;
 const outcomeKinds: number[] = [
   Kind.ApprovalGranted,
   Kind.ApprovalDenied,
-  Kind.RunFailed,
-  Kind.RunCanceled,
+  Kind.WorkflowFailed,
+  Kind.WorkflowCanceled,
   Kind.HuddleEnded,
 ];
 
@@ -79,7 +79,7 @@ export default function Inbox() {
   useEffect(
     () =>
       onChannelEvent((event) => {
-        const targets = event.kind === Kind.Edit ? [tagValue(event, "e")] : deletedBy(event);
+        const targets = event.kind === Kind.MessageEdit ? [tagValue(event, "e")] : deletedBy(event);
         if (outcomeKinds.includes(event.kind) || targets.some((id) => data?.messages.has(id))) void mutate();
       }),
     [data, mutate],

@@ -24,7 +24,7 @@ export interface Items {
 function isPending(request: Event, outcomes: Event[]): boolean {
   const { expires_at = 0, run_id } = parseObject<{ expires_at: number; run_id: string }>(request.content);
   const ends = (outcome: Event) =>
-    outcome.kind === Kind.RunFailed || outcome.kind === Kind.RunCanceled
+    outcome.kind === Kind.WorkflowFailed || outcome.kind === Kind.WorkflowCanceled
       ? tagValue(outcome, "run") === run_id
       : tagValue(outcome, "d") === tagValue(request, "d");
   return expires_at > now() && !outcomes.some(ends);
@@ -38,12 +38,12 @@ export async function fetchItems(ids: string[]): Promise<Items> {
     { ...forMe, kinds: messageKinds },
     ...(groups.length > 0 ? [{ [`#${groupTag}`]: groups, kinds: messageKinds, limit: maxRecent }] : []),
     { ...forMe, kinds: [Kind.ApprovalRequested] },
-    ...(ids.length > 0 ? [{ ids, kinds: [...rowKinds, Kind.Edit] }] : []),
+    ...(ids.length > 0 ? [{ ids, kinds: [...rowKinds, Kind.MessageEdit] }] : []),
   );
   const requests = found.filter(({ kind }) => kind === Kind.ApprovalRequested);
   const [outcomes, edits] = await Promise.all([
     fetchOutcomes(found),
-    found.length > 0 ? query({ kinds: [Kind.Edit], "#e": found.map(({ id }) => id) }) : [],
+    found.length > 0 ? query({ kinds: [Kind.MessageEdit], "#e": found.map(({ id }) => id) }) : [],
   ]);
   return {
     messages: new Map(found.map((message) => [message.id, message])),

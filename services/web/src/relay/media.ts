@@ -41,7 +41,7 @@ export const isPlayable = (type = "") =>
 
 async function token(verb: string, ...tags: string[][]) {
   tags.push(["t", verb], ["server", location.hostname], ["expiration", String(now() + tokenLifetimeSeconds)]);
-  return authorization(await sign(Kind.MediaAuth, tags, `Authorize ${verb}`));
+  return authorization(await sign(Kind.BlossomAuth, tags, `Authorize ${verb}`));
 }
 
 /** Returns a replacement for fetch, which cannot report how much of a request it has sent. */

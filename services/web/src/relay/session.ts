@@ -91,7 +91,7 @@ function relaySigner(secret: string): Signer {
   return {
     getPublicKey: async () => me(),
     signEvent: async (template) => {
-      const tags = template.kind === Kind.SocketAuth ? [["credential", secret]] : template.tags;
+      const tags = template.kind === Kind.Auth ? [["credential", secret]] : template.tags;
       const event = { ...template, tags, pubkey: me() };
       return { ...event, id: getEventHash(event), sig: "0".repeat(128) };
     },

@@ -160,7 +160,7 @@ async function authenticate(challenge: string) {
   const challenged = socket;
   const offsetMs = clockOffsetMs();
   try {
-    const event = await sign(Kind.SocketAuth, [
+    const event = await sign(Kind.Auth, [
       ["relay", socketUrl()],
       ["challenge", challenge],
     ]);

@@ -101,7 +101,7 @@ export async function call<R extends Route>(
     if (!signer) return "";
     const tags = [["u", url], ["method", method], nonceTag()];
     if (method !== "GET") tags.push(["payload", bytesToHex(sha256(utf8ToBytes(body ?? "")))]);
-    return authorization(await signer(Kind.HttpAuth, tags));
+    return authorization(await signer(Kind.HTTPAuth, tags));
   };
   const sendWith = (header: string) => {
     const headers = new Headers({

@@ -29,7 +29,7 @@ interface MergeProps {
 function ThreadLink({ at, branch }: { at: Repo; branch: string }) {
   const relay = useCommunity().data?.self;
   const filter = {
-    kinds: [Kind.Message],
+    kinds: [Kind.Chat],
     authors: [relay],
     "#r": [`${at.repo}:refs/heads/${branch}`],
     limit: 1,

@@ -21,7 +21,7 @@ const maxRepositories = 500;
 
 /** Loads the announcements (NIP-34) of the repositories that the relay hosts. */
 async function fetchRepositories(): Promise<Event[]> {
-  const events = await queryStored({ kinds: [Kind.Repository], limit: maxRepositories });
+  const events = await queryStored({ kinds: [Kind.GitRepository], limit: maxRepositories });
   return events
     .filter((event) => tagValue(event, "buzz-channel") && /^[\w.-]+$/.test(tagValue(event, "d")))
     .sort((a, b) => tagValue(a, "d").localeCompare(tagValue(b, "d")));
@@ -87,9 +87,9 @@ function Card({ event }: { event: Event }) {
 async function create(field: Fields) {
   const at = { owner: me(), repo: field("name") };
   // A new announcement would replace the old one, and with it the channel and the protection rules.
-  const existing = await queryStored({ kinds: [Kind.Repository], authors: [at.owner], "#d": [at.repo] });
+  const existing = await queryStored({ kinds: [Kind.GitRepository], authors: [at.owner], "#d": [at.repo] });
   if (existing.length > 0) throw new Error("You already have a repository with this name.");
-  await publish(Kind.Repository, [
+  await publish(Kind.GitRepository, [
     ["d", at.repo],
     ["name", at.repo],
     ["description", field("description")],

@@ -44,13 +44,13 @@ async function fetchEntries(items: Event[]): Promise<Entry[]> {
   const entries = await Promise.all(items.map(async (event) => ({ event, content: await contentOf(event) })));
   const ids = entries.map(({ content }) => targetOf(content)).filter(Boolean);
   const found =
-    ids.length > 0 ? await query({ kinds: messageKinds, ids }, { kinds: [Kind.Edit], "#e": ids }) : [];
-  const edits = found.filter(({ kind }) => kind === Kind.Edit).sort(oldestFirst);
+    ids.length > 0 ? await query({ kinds: messageKinds, ids }, { kinds: [Kind.MessageEdit], "#e": ids }) : [];
+  const edits = found.filter(({ kind }) => kind === Kind.MessageEdit).sort(oldestFirst);
   return entries
     .filter(({ event, content }) => dueAt(event) > 0 || !content.status || content.status === "pending")
     .map((entry) => ({
       ...entry,
-      message: found.find(({ id, kind }) => id === targetOf(entry.content) && kind !== Kind.Edit),
+      message: found.find(({ id, kind }) => id === targetOf(entry.content) && kind !== Kind.MessageEdit),
       edit: edits.findLast((edit) => tagValue(edit, "e") === targetOf(entry.content)),
     }));
 }
@@ -69,7 +69,7 @@ export default function Saved() {
   useEffect(
     () =>
       onChannelEvent((event) => {
-        const targets = event.kind === Kind.Edit ? [tagValue(event, "e")] : deletedBy(event);
+        const targets = event.kind === Kind.MessageEdit ? [tagValue(event, "e")] : deletedBy(event);
         if (data?.some(({ message }) => message && targets.includes(message.id))) void mutate();
       }),
     [data, mutate],

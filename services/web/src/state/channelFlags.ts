@@ -27,7 +27,7 @@ const receivers = new Map<string, (event: Event) => Promise<void>>();
 
 /** Returns the filter for the events of the given settings, or of all of them. */
 export const flagsFilter = (addresses = [...receivers.keys()]): Filter => ({
-  kinds: [Kind.AppData],
+  kinds: [Kind.ReadState],
   authors: [me()],
   "#d": addresses,
 });
@@ -57,7 +57,7 @@ export function channelFlag(address: string, field: string) {
       ["t", address],
     ];
     await publish(
-      Kind.AppData,
+      Kind.ReadState,
       tags,
       await cipherForSelf("encrypt", text),
       Math.max(now(), (previous?.created_at ?? 0) + 1),

@@ -64,7 +64,7 @@ const useStore = create<Store>(() => ({ byId: new Map() }));
 const metadata = new Map<string, Event>();
 const pinLists = new Map<string, Event>();
 const latestByKind = new Map<number, Map<string, Event>>([
-  [Kind.Channel, metadata],
+  [Kind.ChannelMetadata, metadata],
   [Kind.ChannelPins, pinLists],
 ]);
 const stateKinds = [...latestByKind.keys()];
@@ -112,7 +112,7 @@ function listJoined(byId: Store["byId"]): Channel[] {
 
 /** Applies state events. complete lists the channels that are gone unless events describe them. */
 function apply(events: Event[], complete: string[] = []) {
-  const described = new Set(events.filter(({ kind }) => kind === Kind.Channel).map(idOf));
+  const described = new Set(events.filter(({ kind }) => kind === Kind.ChannelMetadata).map(idOf));
   for (const id of complete.filter((id) => !described.has(id))) {
     for (const map of latestByKind.values()) map.delete(id);
   }
@@ -374,7 +374,7 @@ export async function changeChannel(kind: number, ...tags: string[][]): Promise<
 }
 
 export async function ensureJoined(channel?: Channel) {
-  if (channel && !channel.joined) await changeChannel(Kind.JoinChannel, ["h", channel.id]);
+  if (channel && !channel.joined) await changeChannel(Kind.JoinRequest, ["h", channel.id]);
 }
 
 function receiveNotice(notice: Event) {
@@ -395,12 +395,9 @@ async function startFollowing() {
 /** Loads the user's channels and their flags, and keeps them up to date. Call it once. */
 export function syncChannels() {
   subscribeForever({
-    filters: [
-      flagsFilter(),
-      { kinds: [Kind.AddedToChannel, Kind.RemovedFromChannel], "#p": [me()], limit: 0 },
-    ],
+    filters: [flagsFilter(), { kinds: [Kind.MemberAdded, Kind.MemberRemoved], "#p": [me()], limit: 0 }],
     onEvent: (event) => {
-      if (event.kind === Kind.AppData) void receiveFlags(event);
+      if (event.kind === Kind.ReadState) void receiveFlags(event);
       else receiveNotice(event);
     },
     onStart: () => keepTrying(startFollowing),

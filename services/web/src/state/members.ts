@@ -89,7 +89,7 @@ export function useLiveMembership({ id, type, joined }: Channel) {
     const close = subscribe({
       filters: [
         { kinds: [Kind.SystemMessage], "#h": [id], limit: 0 },
-        { kinds: [Kind.AddToChannel, Kind.ChannelAdmins], "#h": [id], "#p": [me()], limit: 0 },
+        { kinds: [Kind.PutUser, Kind.ChannelAdmins], "#h": [id], "#p": [me()], limit: 0 },
       ],
       onEvent: (event) => receive(id, event),
       onStart: () => {

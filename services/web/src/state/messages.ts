@@ -3,7 +3,7 @@
 import type { Filter } from "nostr-tools/filter";
 import { create } from "zustand";
 import { useShallow } from "zustand/shallow";
-import { type Event, Kind, tagValue } from "../relay/events";
+import { type Event, Kind, tagValue, threadSummaryKind } from "../relay/events";
 import { me } from "../relay/session";
 import { subscribe } from "../relay/socket";
 import type { History } from "./history";
@@ -22,15 +22,15 @@ export const maxCachedMs = 3600_000;
 const liveKinds = [
   ...rowKinds,
   Kind.Reaction,
-  Kind.Edit,
+  Kind.MessageEdit,
   Kind.Deletion,
-  Kind.RemoveMessage,
+  Kind.DeleteEvent,
   Kind.SystemMessage,
-  Kind.ThreadSummary,
+  threadSummaryKind,
   Kind.ApprovalGranted,
   Kind.ApprovalDenied,
-  Kind.RunFailed,
-  Kind.RunCanceled,
+  Kind.WorkflowFailed,
+  Kind.WorkflowCanceled,
   Kind.HuddleJoined,
   Kind.HuddleEnded,
 ];

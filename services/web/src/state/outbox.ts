@@ -71,7 +71,7 @@ export async function sendMessage(
   channel: string,
   content: string,
   tags: string[][],
-  kind: number = Kind.Message,
+  kind: number = Kind.Chat,
 ) {
   const event = await sign(
     kind,

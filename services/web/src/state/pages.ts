@@ -3,7 +3,15 @@
 import type { Filter } from "nostr-tools/filter";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
 import { useStore } from "zustand";
-import { type Event, Kind, messageKinds, parseObject, tagValue, threadRoot } from "../relay/events";
+import {
+  type Event,
+  Kind,
+  messageKinds,
+  parseObject,
+  tagValue,
+  threadRoot,
+  threadSummaryKind,
+} from "../relay/events";
 import { api, isTransient, query } from "../relay/http";
 import { backoffMs } from "../relay/retry";
 import { me } from "../relay/session";
@@ -35,7 +43,7 @@ export async function fetchOutcomes(rows: Event[]): Promise<Event[]> {
     const refs = requests.map((request) => tagValue(request, "d"));
     filters.push(
       { ...following(requests), kinds: [Kind.ApprovalGranted, Kind.ApprovalDenied], "#d": refs },
-      { ...following(requests), kinds: [Kind.RunFailed, Kind.RunCanceled] },
+      { ...following(requests), kinds: [Kind.WorkflowFailed, Kind.WorkflowCanceled] },
     );
   }
   if (huddles.length > 0) {
@@ -65,7 +73,7 @@ async function findOrphanedThreads(channel: string, deleted: string[]) {
 async function fetchPage({ channel, thread }: Scope, anchor: Anchor): Promise<Page> {
   const kinds = thread
     ? rowKinds
-    : [...rowKinds, Kind.Deletion, Kind.RemoveMessage, Kind.Edit, Kind.SystemMessage];
+    : [...rowKinds, Kind.Deletion, Kind.DeleteEvent, Kind.MessageEdit, Kind.SystemMessage];
   const { messages, related, has_older, has_newer } = await api("POST /api/history", {
     body: { channel, thread, kinds, limit: pageSize, ...anchor },
   });
@@ -74,7 +82,7 @@ async function fetchPage({ channel, thread }: Scope, anchor: Anchor): Promise<Pa
     fetchOutcomes(messages),
     findOrphanedThreads(channel, messages.flatMap(deletedBy)),
   ]);
-  addEvents(channel, [...related, ...outcomes, ...messages.filter(({ kind }) => kind === Kind.Edit)]);
+  addEvents(channel, [...related, ...outcomes, ...messages.filter(({ kind }) => kind === Kind.MessageEdit)]);
   const placeholders = (event: Event) =>
     deletedBy(event)
       .filter((id) => orphaned.delete(id))
@@ -89,7 +97,7 @@ async function fetchPage({ channel, thread }: Scope, anchor: Anchor): Promise<Pa
 
 function hasReplies(channel: string, id: string): boolean {
   const annotations = feedOf(channel).timeline.annotations.get(id);
-  const summary = annotations?.findLast(({ kind }) => kind === Kind.ThreadSummary);
+  const summary = annotations?.findLast(({ kind }) => kind === threadSummaryKind);
   return Boolean(parseObject(summary?.content).descendant_count);
 }
 

@@ -134,10 +134,10 @@ function receive(events: Event[]) {
   const state = usePeople.getState();
   let { profiles, roles } = state;
   for (const event of events) {
-    if (event.kind === Kind.MemberAdded || event.kind === Kind.MemberRemoved) {
+    if (event.kind === Kind.RelayMemberAdded || event.kind === Kind.RelayMemberRemoved) {
       roles = { ...roles, [tagValue(event, "p")]: tagValue(event, "role") || undefined };
     } else if (
-      event.kind === Kind.Profile &&
+      event.kind === Kind.Metadata &&
       event.created_at > (profiles[event.pubkey]?.event?.created_at ?? 0)
     ) {
       if (profiles === state.profiles) profiles = { ...profiles };
@@ -159,7 +159,7 @@ function flushArrived() {
   const events = arrived.splice(0);
   for (const event of events) {
     // A replacement gives the new key the old one's right to its name.
-    const renamed = event.kind === Kind.Profile ? event.pubkey : tagValue(event, "replaced-by");
+    const renamed = event.kind === Kind.Metadata ? event.pubkey : tagValue(event, "replaced-by");
     if (requested.delete(renamed)) lookUp(renamed);
   }
   receive(events);
@@ -188,7 +188,7 @@ const announcements = (pubkeys: string[]) => ({ kinds: [Kind.IdentityArchived], 
 
 async function fetchPeople(authors: string[]) {
   const [events, names] = await Promise.all([
-    queryStored({ kinds: [Kind.Profile], authors }, announcements(authors), statusFilter(authors)),
+    queryStored({ kinds: [Kind.Metadata], authors }, announcements(authors), statusFilter(authors)),
     fetchNames(authors),
   ]);
   receive(events);
@@ -248,7 +248,7 @@ export async function loadRetiredKeys(): Promise<number> {
     page = await query({ ...filter, until: last.created_at, before_id: last.id });
   }
   const pubkeys = Object.keys(usePeople.getState().retired);
-  await loadInGroups(pubkeys, (authors) => ({ kinds: [Kind.Profile], authors }));
+  await loadInGroups(pubkeys, (authors) => ({ kinds: [Kind.Metadata], authors }));
   return pubkeys.length;
 }
 
@@ -323,13 +323,13 @@ export const useDirectory = (enabled = true, text = ""): Profile[] =>
 
 /** Updates the user's profile, keeping the fields that other clients have set. */
 export async function saveProfile(changes: { name: string; about?: string; picture?: string }) {
-  const [previous] = await query({ kinds: [Kind.Profile], authors: [me()] });
+  const [previous] = await query({ kinds: [Kind.Metadata], authors: [me()] });
   const content = JSON.stringify({
     ...parseObject(previous?.content),
     ...changes,
     display_name: changes.name,
   });
-  await publish(Kind.Profile, [], content, Math.max(now(), (previous?.created_at ?? 0) + 1));
+  await publish(Kind.Metadata, [], content, Math.max(now(), (previous?.created_at ?? 0) + 1));
   useSession.setState({ pendingName: undefined });
 }
 
@@ -352,14 +352,20 @@ export function syncPeople(relayKey: string) {
   subscribeForever({
     filters: [
       {
-        kinds: [Kind.Profile, Kind.MemberAdded, Kind.MemberRemoved, Kind.IdentityArchived, Kind.Status],
+        kinds: [
+          Kind.Metadata,
+          Kind.RelayMemberAdded,
+          Kind.RelayMemberRemoved,
+          Kind.IdentityArchived,
+          Kind.UserStatus,
+        ],
         limit: 0,
       },
     ],
-    initial: [{ kinds: [Kind.Profile], authors: [me()], limit: 1 }, statusFilter([me()])],
+    initial: [{ kinds: [Kind.Metadata], authors: [me()], limit: 1 }, statusFilter([me()])],
     onEvent: (event) => {
-      if (event.kind === Kind.MemberAdded) for (const listener of newcomerListeners) listener();
-      if (event.kind === Kind.Status) receiveStatuses(requested.has(event.pubkey) ? [event] : []);
+      if (event.kind === Kind.RelayMemberAdded) for (const listener of newcomerListeners) listener();
+      if (event.kind === Kind.UserStatus) receiveStatuses(requested.has(event.pubkey) ? [event] : []);
       else if (!started) receive([event]);
       else if (arrived.push(event) === 1) setTimeout(flushArrived, batchDelayMs);
     },

@@ -24,13 +24,13 @@ export interface UserStatus {
 
 const useEvents = create<Record<string, Event | undefined>>(() => ({}));
 
-export const statusFilter = (authors: string[]) => ({ kinds: [Kind.Status], "#d": [address], authors });
+export const statusFilter = (authors: string[]) => ({ kinds: [Kind.UserStatus], "#d": [address], authors });
 
 /** Applies the statuses among events, in any order. */
 export function receiveStatuses(events: Event[]) {
   const isNewer = (event: Event) => oldestFirst(useEvents.getState()[event.pubkey] ?? event, event) <= 0;
   const newer = events.filter(
-    (event) => event.kind === Kind.Status && tagValue(event, "d") === address && isNewer(event),
+    (event) => event.kind === Kind.UserStatus && tagValue(event, "d") === address && isNewer(event),
   );
   if (newer.length > 0)
     useEvents.setState(Object.fromEntries(newer.sort(oldestFirst).map((event) => [event.pubkey, event])));
@@ -63,5 +63,10 @@ export async function saveStatus({ text, emoji, until }: UserStatus) {
     ...(emoji ? [["emoji", emoji, ...custom.slice(2)]] : []),
     ...(until ? [["expiration", String(until)]] : []),
   ];
-  await publish(Kind.Status, tags, text, Math.max(now(), (useEvents.getState()[me()]?.created_at ?? 0) + 1));
+  await publish(
+    Kind.UserStatus,
+    tags,
+    text,
+    Math.max(now(), (useEvents.getState()[me()]?.created_at ?? 0) + 1),
+  );
 }

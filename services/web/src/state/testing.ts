@@ -6,7 +6,7 @@ import { type Event, Kind } from "../relay/events";
 /** Returns an unsigned chat message in the channel "a", unless fields say otherwise. */
 export const fakeEvent = (id: string, fields: Partial<Event> = {}): Event => ({
   id,
-  kind: Kind.Message,
+  kind: Kind.Chat,
   pubkey: "other",
   created_at: 0,
   content: "",

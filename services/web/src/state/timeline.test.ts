@@ -9,7 +9,7 @@ const reactionTo = (id: string) => fakeEvent(`like ${id}`, { kind: Kind.Reaction
 test("events can be applied repeatedly and in any order", () => {
   const events = [
     reactionTo("1"),
-    fakeEvent("edit", { kind: Kind.Edit, tags: [["e", "1"]] }),
+    fakeEvent("edit", { kind: Kind.MessageEdit, tags: [["e", "1"]] }),
     deletionOf("like 1"),
   ];
   assert.deepEqual(

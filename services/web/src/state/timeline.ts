@@ -10,6 +10,7 @@ import {
   tagValue,
   tagValues,
   threadRoot,
+  threadSummaryKind,
 } from "../relay/events";
 import { me } from "../relay/session";
 
@@ -22,7 +23,7 @@ export const names = (event: Event, pubkey: string) =>
 
 /** Reports whether an edit mentions a user. It is then an unread row of the channel's main view. */
 export const isEditFor = (event: Event, pubkey: string) =>
-  event.kind === Kind.Edit && event.pubkey !== pubkey && names(event, pubkey);
+  event.kind === Kind.MessageEdit && event.pubkey !== pubkey && names(event, pubkey);
 
 /** Reports whether a system message is shown. Those who join by themselves or with a group are too many. */
 export function isNotice(event: Event): boolean {
@@ -96,15 +97,15 @@ function targetOf(event: Event): string | undefined {
   switch (event.kind) {
     case Kind.Reaction:
       return tagValues(event, "e").at(-1);
-    case Kind.Edit:
+    case Kind.MessageEdit:
       return tagValue(event, "e");
-    case Kind.ThreadSummary: // a pin list has the same kind but no h tag
+    case threadSummaryKind: // a pin list has the same kind but no h tag
       return tagValue(event, "h") ? tagValue(event, "e") : undefined;
     case Kind.ApprovalGranted:
     case Kind.ApprovalDenied:
       return tagValue(event, "d");
-    case Kind.RunFailed:
-    case Kind.RunCanceled:
+    case Kind.WorkflowFailed:
+    case Kind.WorkflowCanceled:
       return tagValue(event, "run");
     case Kind.HuddleJoined:
     case Kind.HuddleEnded:
@@ -114,7 +115,7 @@ function targetOf(event: Event): string | undefined {
 
 /** Returns the IDs of the events that an event deletes. */
 export function deletedBy(event: Event): string[] {
-  if (event.kind === Kind.Deletion || event.kind === Kind.RemoveMessage) return tagValues(event, "e");
+  if (event.kind === Kind.Deletion || event.kind === Kind.DeleteEvent) return tagValues(event, "e");
   if (event.kind !== Kind.SystemMessage) return [];
   const { type, target_event_id: id } = parseObject<Record<string, string>>(event.content);
   return type === "message_deleted" && id ? [id] : [];

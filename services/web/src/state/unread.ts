@@ -112,7 +112,12 @@ function pollMentions(onUnread: (event: Event, arrival: Arrival) => void) {
   const since = now();
   let seen = new Set<string>();
   const poll = async () => {
-    const found = await queryStored({ "#p": [me()], kinds: [...messageKinds, Kind.Edit], since, limit: 20 });
+    const found = await queryStored({
+      "#p": [me()],
+      kinds: [...messageKinds, Kind.MessageEdit],
+      since,
+      limit: 20,
+    });
     for (const event of found.toReversed()) {
       const scope = scopeOf(event);
       if (seen.has(event.id) || joined.has(scope.channel) || event.pubkey === me() || !names(event, me()))
@@ -148,7 +153,7 @@ export function syncUnread(onUnread: (event: Event, arrival: Arrival) => void) {
   });
   onCaughtUp(() => readState.refresh());
   subscribeForever({
-    filters: [{ kinds: [Kind.ReadPosition], "#p": [me()], limit: 0 }],
+    filters: [{ kinds: [Kind.ReadPositions], "#p": [me()], limit: 0 }],
     onEvent: (event) => {
       const saved = parseObject<{ marks: Mark[]; client: string }>(event.content);
       if (saved.client !== client) readState.receiveMarks(saved.marks ?? []);

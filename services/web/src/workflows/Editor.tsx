@@ -172,7 +172,7 @@ function confirmDelete({ name, channel, event }: Workflow) {
     submit: "Delete workflow",
     destructive: true,
     onSubmit: async () => {
-      await publish(event.pubkey === me() ? Kind.Deletion : Kind.RemoveMessage, [
+      await publish(event.pubkey === me() ? Kind.Deletion : Kind.DeleteEvent, [
         ["h", channel],
         ["e", event.id],
       ]);
