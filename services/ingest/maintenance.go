@@ -61,7 +61,7 @@ func (s *Service) jobs() []lifecycle.Job {
 		)},
 		{
 			Name: "expired-events", Interval: s.cfg.ExpiryInterval,
-			Step: lifecycle.UntilEmpty(expiryPage, s.olderThan(0, s.expireEvents)),
+			Step: lifecycle.Paced(lifecycle.UntilEmpty(expiryPage, s.olderThan(0, s.expireEvents))),
 		},
 		{
 			Name: "reminders", Interval: time.Second,
@@ -96,7 +96,7 @@ func (s *Service) jobs() []lifecycle.Job {
 			lifecycle.WhileFull(channelPage, s.huddles.Sweep),
 			lifecycle.WhileFull(channelPage, s.olderThan(0, s.channels.ArchiveIdle)),
 			lifecycle.WhileFull(channelPage, s.channels.SignSnapshots),
-			lifecycle.UntilEmpty(channelPage, s.olderThan(deletedChannelGrace, s.channels.SweepDeleted)),
+			lifecycle.Paced(lifecycle.UntilEmpty(channelPage, s.olderThan(deletedChannelGrace, s.channels.SweepDeleted))),
 		)},
 		{Name: "expired-rows", Interval: time.Minute, Step: lifecycle.Sequence(
 			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.credentials.PruneConsumed)),
@@ -220,7 +220,7 @@ func (s *Service) purgeCommunity(ctx context.Context) (more bool, err error) {
 	ctx = tenant.With(ctx, page.Community)
 	s.metrics.purged.Add(ctx, int64(page.Removed))
 	if !page.Empty {
-		lifecycle.Sleep(ctx, time.Since(start)) // limit the load on the database
+		lifecycle.Pace(ctx, start)
 		return true, nil
 	}
 	if err := s.presence.Purge(ctx, page.Community); err != nil {

@@ -78,6 +78,7 @@ func (c *Consumer) runPurges(ctx context.Context, found <-chan []int64) {
 		}
 		id := queue[0]
 		queue = queue[1:]
+		start := time.Now()
 		var more bool
 		err := lifecycle.CatchPanic(ctx, c.Log, func() (err error) {
 			more, err = c.purge(ctx, id)
@@ -87,6 +88,7 @@ func (c *Consumer) runPurges(ctx context.Context, found <-chan []int64) {
 			c.logFailure(ctx, err)
 		} else if more {
 			queue = append(queue, id)
+			lifecycle.Pace(ctx, start)
 		}
 	}
 }

@@ -115,6 +115,19 @@ func TestVanish_IgnoresWriteRestrictions(t *testing.T) {
 	f.RequireStored(request)
 }
 
+func TestVanish_ErasesNewestFirst(t *testing.T) {
+	f := storetest.New(t)
+	oldest := f.ValidatedEvent("alice", nostrtest.CreatedAt(nostrtest.Epoch-1))
+	batch := []*policy.ValidatedEvent{oldest}
+	for _, ev := range nostrtest.Filler(t, "alice", events.VanishPage, nostrtest.CreatedAt(nostrtest.Epoch)) {
+		batch = append(batch, f.ValidatedEvent("alice", nostrtest.Content(ev.Content)))
+	}
+	f.Commit(batch...)
+	request := f.ValidatedEvent("alice", vanish(nostrtest.Epoch)...)
+	f.MustAccept(request)
+	f.RequireStored(oldest, request)
+}
+
 func TestSweepVanished_ErasesRemainder(t *testing.T) {
 	f := storetest.New(t)
 	const n = events.VanishPage + 20

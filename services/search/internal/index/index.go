@@ -80,8 +80,8 @@ func (x *Index) Run(ctx context.Context, ready func()) error {
 	var loop sync.WaitGroup
 	defer loop.Wait()
 	loop.Go(func() {
-		jobs := x.consumer.Replicas.Divide(lifecycle.Job{Name: "index", Interval: pollInterval, Step: x.maintain})
-		lifecycle.RunJobs(ctx, "search", x.log, x.meter, jobs...)
+		job := lifecycle.Job{Name: "index", Interval: pollInterval, Step: lifecycle.Paced(x.Step)}
+		lifecycle.RunJobs(ctx, "search", x.log, x.meter, x.consumer.Replicas.Divide(job)...)
 	})
 	return x.consumer.Run(ctx, ready)
 }
@@ -136,16 +136,6 @@ func (x *Index) purge(ctx context.Context, p commitlog.Purge) (done bool, err er
 	}
 	deleted, err := x.store.PurgeDocuments(ctx, p.Community, pageDocuments)
 	return deleted == 0, err
-}
-
-// maintain runs one Step, and then pauses if more work may be left.
-func (x *Index) maintain(ctx context.Context) (more bool, err error) {
-	start := time.Now()
-	more, err = x.Step(ctx)
-	if more {
-		lifecycle.Sleep(ctx, time.Since(start)) // use at most half of one database connection's time
-	}
-	return more, err
 }
 
 // Step applies a page of deletions, of the backlog and of a rebuild, and reports whether there was any work.

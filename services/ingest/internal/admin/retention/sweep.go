@@ -194,10 +194,8 @@ func (w *Sweep) deleteEvents(ctx context.Context) (err error) {
 	return err
 }
 
-// paced runs fn and then waits just as long, which leaves half of the time to other writers.
+// paced deletes one page with fn, and then pauses.
 func paced(ctx context.Context, fn func() error) error {
-	start := time.Now()
-	err := fn()
-	lifecycle.Sleep(ctx, time.Since(start))
-	return err
+	defer lifecycle.Pace(ctx, time.Now())
+	return fn()
 }

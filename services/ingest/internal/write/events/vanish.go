@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
@@ -30,12 +32,13 @@ type vanishingArgs struct {
 	Limit int
 }
 
-// sqlVanishingEvents returns a user's events, including deletions but not vanish requests.
+// sqlVanishingEvents returns a user's events, including deletions but not vanish requests. The newest
+// come first, because the first page of a channel must skip those that remain.
 var sqlVanishingEvents = stmt.Query[vanishingArgs, Row](`
 SELECT community_id, body FROM ingest.events
 WHERE community_id = @community AND author_key = ingest.author_key(@pubkey) AND pubkey = @pubkey
     AND created_at <= @until AND kind <> 62
-LIMIT @limit`, stmt.Uses("events_author"))
+ORDER BY ord DESC LIMIT @limit`, stmt.Uses("events_author"))
 
 // sqlVanishingWraps returns the gift wraps addressed to a user.
 var sqlVanishingWraps = stmt.Query[vanishingArgs, Row](`
@@ -64,7 +67,7 @@ LIMIT $1`, stmt.Scans("vanished"), stmt.Uses("event_tags_key", "events_author"))
 // VanishPage is the maximum number of events, and separately of gift wraps, that one transaction
 // erases for a vanish request (NIP-62). It bounds the time under the community lock. The
 // ingest.vanished row hides the remainder from readers.
-const VanishPage = 500
+const VanishPage = 200
 
 // vanishRequest covers a user's events up to a time in Unix seconds.
 type vanishRequest struct {
@@ -98,7 +101,7 @@ func queueVanishing(b *pgx.Batch, e *entry) {
 
 // SweepVanished erases one page of remaining events for each of up to limit vanished users. It
 // returns the number erased, so 0 means that no work remains. It briefly locks one community
-// after another.
+// after another, and pauses after each page.
 func (s *Store) SweepVanished(ctx context.Context, limit int) (int, error) {
 	list, err := sqlUnfinishedVanished(limit).All(ctx, s.Pool)
 	if err != nil {
@@ -106,11 +109,15 @@ func (s *Store) SweepVanished(ctx context.Context, limit int) (int, error) {
 	}
 	removed := 0
 	for _, v := range list {
+		start := time.Now()
 		n, eraseErr := s.eraseLocked(ctx, v.Community, func(b *pgx.Batch, found func(storedEvent)) {
 			v.queue(b, found, func() {})
 		})
 		removed += n
 		err = errors.Join(err, eraseErr)
+		if eraseErr == nil { // a community that cannot be locked must not use up the others' time
+			lifecycle.Pace(ctx, start)
+		}
 	}
 	return removed, err
 }

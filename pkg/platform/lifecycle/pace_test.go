@@ -1,0 +1,30 @@
+package lifecycle_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+)
+
+func TestPaced_WorksAQuarterOfTheTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pages := 3
+		step := lifecycle.Paced(func(ctx context.Context) (bool, error) {
+			lifecycle.Sleep(ctx, time.Second)
+			pages--
+			return pages > 0, nil
+		})
+		start := time.Now()
+		for more := true; more; {
+			var err error
+			more, err = step(t.Context())
+			require.NoError(t, err)
+		}
+		require.Equal(t, (4+4+1)*time.Second, time.Since(start), "no pause follows the last page")
+	})
+}
