@@ -15,7 +15,7 @@ func TestAccess_RechecksOnlyTheNamedKeys(t *testing.T) {
 	t.Parallel()
 	const epoch, channelID = 9, 7
 	c := newCluster(t)
-	c.search.history = epoch
+	c.search.epoch = epoch
 	c.search.channelID = channelID
 	g := c.startReplica(func(cfg *Config, _ *Deps) { cfg.PollInterval = waitTimeout }).attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)), subscribe(2, "hive", chats, asKeys(bob)))
