@@ -3,7 +3,6 @@ package sdk
 import (
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -17,9 +16,6 @@ const (
 	// maxOutsiders is the number of a message's mentions whose membership is checked.
 	maxOutsiders = 20
 )
-
-// atName matches the first word of a mention.
-var atName = regexp.MustCompile(`[@＠]([\pL\pN]{1,32})`)
 
 // MentionNames tags the members of an unsigned event's channel whom its text names as @Name. It
 // looks up the first 10 names, and adds no tags if the user may not list the members.
@@ -90,14 +86,19 @@ func isHidden(err error) bool { return errors.Is(err, ErrDenied) || errors.Is(er
 // named returns the users of a list whom text names as @Name. find searches that list.
 func named(text string, find func(search string) (api.UserPage, error)) ([]nostr.PubKey, error) {
 	keysByName := map[string][]nostr.PubKey{}
-	for _, match := range atName.FindAllStringSubmatch(text, maxMentions) {
-		list, err := find(match[1])
-		if err != nil {
-			return nil, err
-		}
-		for _, u := range list.Users {
-			if !slices.Contains(keysByName[u.Name], u.PubKey) {
+	mentions := mention.Candidates(text)
+	for _, names := range mentions[:min(len(mentions), maxMentions)] {
+		// A search also finds every longer name, so the next one is needed only if a page cannot hold them all.
+		for _, name := range names {
+			page, err := find(name)
+			if err != nil {
+				return nil, err
+			}
+			for _, u := range page.Users {
 				keysByName[u.Name] = append(keysByName[u.Name], u.PubKey)
+			}
+			if page.Next == "" {
+				break
 			}
 		}
 	}

@@ -1,89 +1,166 @@
 // Package mention finds the people whom a message names as @Name.
+//
+// A mention is @ or ＠ and a whole name, outside code and links. Case and width do not matter. In a script
+// without spaces, a name needs none around it, as in お疲れ様です@田中さん. The web app has the same rules, and the
+// tests of both read testdata/cases.json.
 package mention
 
 import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
 )
 
 // Max is the number of mentions in a text that Find examines.
 const Max = 50
 
-// maxMissed limits the result of Missed.
-const maxMissed = 5
-
-// boundary matches a character that does not continue a word. That includes the letters of scripts
-// that are written without spaces. Underscores between it and a mention are Markdown emphasis.
-const boundary = `[^\pL\pM\pN_]|[\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}\p{Thai}]`
-
-var (
-	start = regexp.MustCompile(`(?:^|` + boundary + `)_*[@＠]`)
-	end   = regexp.MustCompile(`^_*(?:$|` + boundary + `)`)
-
-	// code matches Markdown's code blocks and spans, URLs, and paths such as @types/node.
-	code = regexp.MustCompile("(?s)```.*?(?:```|$)|`[^`]*`|://\\S+|@[\\w.-]+/")
-	word = regexp.MustCompile(`^\pL[\pL\pM\pN]{0,31}`)
+const (
+	// maxMissed limits the result of Missed.
+	maxMissed = 5
+	// maxLength is the length of the longest name, in characters.
+	maxLength = 80
+	// maxCandidates limits the names that one mention can stand for.
+	maxCandidates = 32
 )
 
-// Any reports whether text can contain a mention.
-func Any(text string) bool { return start.MatchString(text) }
+var (
+	// notProse matches Markdown's code blocks, code spans and links, and URLs.
+	notProse = regexp.MustCompile("(?ms)^ {0,3}```.*?(?:```|\\z)|^ {0,3}~~~.*?(?:~~~|\\z)|`[^`\n]+`" +
+		`|\[[^\[\]\n]*\]\(https?://[^\s)]*|(?:://|\bwww\.)[!-~]+`)
+	// scope matches the start of a package's name, such as @types/node.
+	scope = regexp.MustCompile(`@[\w.-]+/`)
+	word  = regexp.MustCompile(`^\pL[\pL\pM\pN]{0,31}`)
+)
 
-// Candidates returns the texts after each @ that could be a name, so that the caller can look up only those.
-// It omits names that are longer than 80 characters or have more than 16 words and marks.
-func Candidates(text string) (list []string) {
-	const maxLength = 80
-	const maxEnds = 16
-	for _, at := range start.FindAllStringIndex(text, Max) {
-		rest := text[at[1]:]
-		size := 0
-		ends := 0
-		for length := 0; size < len(rest) && length < maxLength && ends < maxEnds; length++ {
-			_, width := utf8.DecodeRuneInString(rest[size:])
-			size += width
-			if end.MatchString(rest[size:]) {
-				list = append(list, rest[:size])
-				ends++
-			}
-		}
-	}
-	slices.Sort(list)
-	return slices.Compact(list)
+// unspacedScripts includes Hangul, because Korean attaches particles to a name.
+var unspacedScripts = []*unicode.RangeTable{
+	unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Hangul,
+	unicode.Thai, unicode.Lao, unicode.Khmer, unicode.Myanmar,
 }
 
-// Find returns the keys that text mentions. It matches the longest whole name after each @, with case, and
-// ignores a name that several keys share. The result is never nil.
+// Any reports whether text can contain a mention.
+func Any(text string) bool { return len(Candidates(text)) > 0 }
+
+// Candidates returns, for each of the first Max mentions, the texts that could be its name, so that the caller can
+// look up only those. They are in order of length: "@Kim Doe" yields "Kim" and "Kim Doe". A mention yields at
+// most 32 texts of up to 80 characters.
+func Candidates(text string) (lists [][]string) {
+	if !strings.ContainsAny(text, "@＠") {
+		return nil
+	}
+	text = notProse.ReplaceAllString(text, " ")
+	for i, r := range text {
+		if (r != '@' && r != '＠') || joinsSign(text[:i]) {
+			continue
+		}
+		if names := leadingNames(text[i+utf8.RuneLen(r):]); len(names) > 0 {
+			lists = append(lists, names)
+		}
+		if len(lists) == Max {
+			break
+		}
+	}
+	return lists
+}
+
+// Find returns the keys that text mentions. It matches the longest whole name after each @, and ignores a name
+// that several keys share. The result is never nil.
 func Find[Key comparable](text string, keysByName map[string][]Key) []Key {
+	known := foldNames(keysByName)
 	found := []Key{}
-	for _, at := range start.FindAllStringIndex(text, Max) {
-		if keys := match(text[at[1]:], keysByName); len(keys) == 1 && !slices.Contains(found, keys[0]) {
+	for _, names := range Candidates(text) {
+		if keys := longestMatch(names, known); len(keys) == 1 && !slices.Contains(found, keys[0]) {
 			found = append(found, keys[0])
 		}
 	}
 	return found
 }
 
-// Missed returns up to five mentions for which Find returns no key, each as @ and its first word. It skips code.
+// Missed returns up to five mentions for which Find returns no key, each as @ and its first word in lowercase.
 func Missed[Key comparable](text string, keysByName map[string][]Key) (missed []string) {
-	text = code.ReplaceAllString(text, " ")
-	for _, at := range start.FindAllStringIndex(text, Max) {
-		name := "@" + word.FindString(text[at[1]:])
-		if name != "@" && len(match(text[at[1]:], keysByName)) != 1 && !slices.Contains(missed, name) {
+	known := foldNames(keysByName)
+	for _, names := range Candidates(scope.ReplaceAllString(text, "/")) {
+		name := "@" + strings.ToLower(word.FindString(names[len(names)-1]))
+		if name != "@" && len(longestMatch(names, known)) != 1 && !slices.Contains(missed, name) {
 			missed = append(missed, name)
 		}
 	}
 	return missed[:min(len(missed), maxMissed)]
 }
 
-// match returns the keys of the longest whole name with which text starts.
-func match[Key comparable](text string, keysByName map[string][]Key) []Key {
-	longest := ""
-	for name := range keysByName {
-		rest, ok := strings.CutPrefix(text, name)
-		if ok && len(name) > len(longest) && end.MatchString(rest) {
-			longest = name
+// longestMatch returns the keys of the last of names that is known.
+func longestMatch[Key comparable](names []string, known map[string][]Key) []Key {
+	for _, name := range slices.Backward(names) {
+		if keys := known[fold(name)]; len(keys) > 0 {
+			return keys
 		}
 	}
-	return keysByName[longest]
+	return nil
 }
+
+// foldNames merges the names that fold treats as equal, and lists each key once per name.
+func foldNames[Key comparable](keysByName map[string][]Key) map[string][]Key {
+	known := make(map[string][]Key, len(keysByName))
+	for name, keys := range keysByName {
+		name = fold(name)
+		for _, key := range keys {
+			if !slices.Contains(known[name], key) {
+				known[name] = append(known[name], key)
+			}
+		}
+	}
+	return known
+}
+
+// fold returns the same text for names that differ only in case, width or the encoding of accents.
+func fold(name string) string {
+	return strings.ReplaceAll(strings.ToLower(norm.NFKC.String(name)), "ς", "σ")
+}
+
+// leadingNames returns the prefixes of text after which a name can end.
+func leadingNames(text string) (names []string) {
+	size := 0
+	for length := 0; size < len(text) && length < maxLength && len(names) < maxCandidates; length++ {
+		last, width := utf8.DecodeRuneInString(text[size:])
+		size += width
+		switch {
+		case unicode.IsControl(last), unicode.IsSpace(last) && length == 0:
+			return names
+		case !unicode.IsSpace(last) && endsName(last, text[size:]):
+			names = append(names, text[:size])
+		}
+	}
+	return names
+}
+
+// endsName reports whether a name can end with last if rest follows. "Anne" cannot end in "Anne-Marie".
+// Underscores before a space are Markdown emphasis.
+func endsName(last rune, rest string) bool {
+	if next, _ := utf8.DecodeRuneInString(rest); unicode.IsMark(next) {
+		return false
+	}
+	rest, hasHyphen := strings.CutPrefix(rest, "-")
+	if !hasHyphen {
+		rest = strings.TrimLeft(rest, "_")
+	}
+	next, _ := utf8.DecodeRuneInString(rest)
+	return isUnspaced(last) || !isSpacedLetter(next)
+}
+
+// joinsSign reports whether an @ after text is part of a word, as in an email address. Arabic and Hebrew are
+// exempt, because they attach words such as "and" to the next word.
+func joinsSign(text string) bool {
+	last, _ := utf8.DecodeLastRuneInString(strings.TrimRightFunc(strings.TrimRight(text, "_"), unicode.IsMark))
+	return isSpacedLetter(last) && !unicode.In(last, unicode.Arabic, unicode.Hebrew)
+}
+
+func isSpacedLetter(r rune) bool {
+	return unicode.In(r, unicode.Letter, unicode.Number) && !isUnspaced(r)
+}
+
+// isUnspaced includes the prolonged sound mark, which Unicode assigns to no script.
+func isUnspaced(r rune) bool { return r == 'ー' || r == 'ｰ' || unicode.In(r, unspacedScripts...) }

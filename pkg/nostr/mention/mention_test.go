@@ -12,6 +12,11 @@ func TestFind_MatchesWholeUniqueNames(t *testing.T) {
 	require.Equal(t, []string{}, Find("@adam x@ada @bo", names))
 }
 
+func TestFind_TreatsNamesThatDifferInCaseAsShared(t *testing.T) {
+	require.Empty(t, Find("@Ada", map[string][]string{"Ada": {"1"}, "ADA": {"2"}}))
+	require.Equal(t, []string{"1"}, Find("@Ada", map[string][]string{"ada": {"1", "1"}, "ADA": {"1"}}))
+}
+
 func TestFind_AcceptsEmphasisAndUnspacedScripts(t *testing.T) {
 	names := map[string][]string{"kim doe": {"1"}}
 	for _, text := range []string{"_@kim doe_ look", "**__@kim doe__**", "请@kim doe看", "＠kim doeさん"} {
@@ -21,7 +26,8 @@ func TestFind_AcceptsEmphasisAndUnspacedScripts(t *testing.T) {
 }
 
 func TestCandidates_EndAtWordBoundaries(t *testing.T) {
-	require.Equal(t, []string{"Kim", "Kim Doe", "Kim Doe,", "Kim Doe, hi"}, Candidates("x@y @Kim Doe, hi"))
+	require.Equal(t, [][]string{{"Kim", "Kim Doe", "Kim Doe,", "Kim Doe, hi"}}, Candidates("x@y @Kim Doe, hi"))
+	require.Equal(t, [][]string{{"田", "田中", "田中様"}}, Candidates("3 @ $5 ＠田中様"))
 }
 
 func TestMissed_ListsUnknownAndSharedNamesOutsideCode(t *testing.T) {

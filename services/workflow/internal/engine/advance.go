@@ -123,7 +123,7 @@ func (e *Engine) runStep(ctx context.Context, r *run) error {
 		r.failStep(errStepTimeout)
 	case step.Action == workflow.RequestApproval:
 		return e.requestApproval(ctx, r, args)
-	case step.Action == workflow.SendMessage && r.Mentions == nil && mention.Any(args.Text):
+	case step.Action == workflow.SendMessage && r.Mentions == nil && mention.Any(withoutCodeMarks(args.Text)):
 		// Commit the mentions first. Otherwise a rename between attempts would change the event's ID.
 		return e.resolveMentions(ctx, r, args.Text)
 	default:

@@ -31,7 +31,7 @@ WHERE community_id = $1 AND channel_id = $2 ORDER BY added_at LIMIT 5000`, stmt.
 func (e *Engine) resolveMentions(ctx context.Context, r *run, text string) error {
 	keysByName := map[string][]string{}
 	err := sqlProfiles(r.community, r.channelID).Each(ctx, e.db, func(row profilesRow) error {
-		if name := strings.ToLower(displayName(row.Profile)); name != "" && len(name) <= 256 {
+		if name := displayName(row.Profile); name != "" && len(name) <= 256 {
 			keysByName[name] = append(keysByName[name], row.Key)
 		}
 		return nil
@@ -39,11 +39,29 @@ func (e *Engine) resolveMentions(ctx context.Context, r *run, text string) error
 	if err != nil {
 		return fmt.Errorf("read member profiles: %w", err)
 	}
-	r.Mentions = mention.Find(strings.ToLower(text), keysByName)
-	r.Missed = mention.Missed(strings.ToLower(r.step().Source()), keysByName)
-	written := mention.Find(strings.ToLower(r.step().Source()), keysByName)
-	r.Prompts = slices.DeleteFunc(written, func(key string) bool { return !slices.Contains(r.Mentions, key) })
+	r.Mentions, r.Prompts = findMentions(text, r.step().Source(), keysByName)
+	r.Missed = mention.Missed(r.step().Source(), keysByName)
 	return nil
+}
+
+// withoutCodeMarks turns Markdown's code into prose.
+var withoutCodeMarks = strings.NewReplacer("`", " ", "~", " ").Replace
+
+// findMentions returns the keys that text mentions, and those of them that its template names. The latter count even
+// if a placeholder's value, such as a truncated log, has put them in a code block.
+func findMentions(text, template string, keysByName map[string][]string) (mentions, written []string) {
+	mentions = mention.Find(text, keysByName)
+	rendered := mention.Find(withoutCodeMarks(text), keysByName)
+	for _, key := range mention.Find(template, keysByName) {
+		if !slices.Contains(rendered, key) {
+			continue
+		}
+		written = append(written, key)
+		if !slices.Contains(mentions, key) {
+			mentions = append(mentions, key)
+		}
+	}
+	return mentions, written
 }
 
 // displayName returns the name in a kind 0 event, or "" if it has none.

@@ -3,7 +3,6 @@ package names
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -26,12 +25,12 @@ CROSS JOIN LATERAL (
 WHERE `+access.InChannel("$1", "$2", "n.pubkey"), stmt.Uses("names_skeleton"))
 
 // Mentioned returns the members of the channel with the given database key whom text names as @Name. It
-// ignores case, and a name that several members share. missed is as in mention.Missed, in lowercase.
+// ignores a name that several members share. missed is as in mention.Missed.
 func Mentioned(
 	ctx context.Context, r txn.Reader, channel int64, text string,
 ) (members []nostr.PubKey, missed []string, err error) {
 	var skeletons [][]byte
-	for _, candidate := range mention.Candidates(text) {
+	for _, candidate := range slices.Concat(mention.Candidates(text)...) {
 		skeletons = append(skeletons, skeleton(clean(candidate)))
 	}
 	if len(skeletons) == 0 {
@@ -39,12 +38,8 @@ func Mentioned(
 	}
 	keysByName := map[string][]nostr.PubKey{}
 	err = sqlMembersNamed(r.Community, channel, skeletons).Each(ctx, r.Conn, func(row membersNamedRow) error {
-		row.Name = strings.ToLower(row.Name)
-		if !slices.Contains(keysByName[row.Name], row.PubKey) {
-			keysByName[row.Name] = append(keysByName[row.Name], row.PubKey)
-		}
+		keysByName[row.Name] = append(keysByName[row.Name], row.PubKey)
 		return nil
 	})
-	text = strings.ToLower(text)
 	return mention.Find(text, keysByName), mention.Missed(text, keysByName), err
 }
