@@ -76,7 +76,7 @@ build: go ## Build all binaries into bin/
 web: $(WEB_BUNDLE) ## Build the web app, which later Go builds embed
 
 ##@ Test
-.PHONY: test test-all suite/go suite/race test-weekly suite/interop suite/web new-user conformance walkthrough chart-test k8s-e2e fuzz
+.PHONY: test test-all suite/go suite/race test-weekly suite/interop suite/web suite/browsers new-user conformance walkthrough chart-test k8s-e2e fuzz
 
 # Each test copies a database of several hundred files. Keep them in memory if 4 GiB are free.
 pg_in_memory = $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 4 * 2^20 {print "-dir /dev/shm"}')
@@ -100,7 +100,7 @@ QUICK = ./tools/e2e $(filter-out $(addprefix %/,$(SLOW)),$(shell go list -e ./se
 test: go gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)
 	@GOGC=400 $(call go_test,$(QUICK),-short -p $(overcommit))
 
-test-all: ## Run the suites go, race, interop and web (ONLY, PACKAGES, ARGS, SPECS, PASSED)
+test-all: ## Run the suites go, race, interop and web, or ONLY=browsers (ONLY, PACKAGES, ARGS, SPECS, PASSED)
 	@tools/setup/suites.sh $(or $(ONLY),go race interop web)
 
 # The go suite has every Go test at its full size, except those of the benchmarks. PASSED names the JSON output of an
@@ -132,6 +132,10 @@ suite/interop: go web-if-possible build nats-server
 
 suite/web: go web build nats-server
 	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium $(NPM) test -- $(SPECS)
+
+# test-all runs this suite only on request, because WebKitGTK needs Linux.
+suite/browsers: go web build nats-server
+	@firefox=$$(tools/setup/web.sh browsers) && FIREFOX=$$firefox xvfb-run -a -s '-screen 0 1600x1100x24' $(NPM) run test:browsers
 
 # The results go to the user's home directory, where CI finds them for PASSED.
 new-user: ## Run make test and make up as a user without root or Postgres (needs Linux and root)
@@ -254,7 +258,7 @@ node: go
 web-if-possible:
 	@$(MAKE) -s web || echo "continuing without building the web app" >&2
 
-$(WEB_BUNDLE): $(WEB_MODULES) $(shell find services/web/src services/web/public) services/web/index.html services/web/vite.config.ts
+$(WEB_BUNDLE): $(WEB_MODULES) $(shell find services/web/src services/web/public services/web/compat) services/web/index.html services/web/vite.config.ts
 	@echo "building the web app"
 	@$(NPM) run build
 

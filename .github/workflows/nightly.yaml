@@ -16,6 +16,7 @@ jobs:
           - test-all ONLY=go # at full size, including the property tests
           - test-all ONLY=interop
           - test-all ONLY=web
+          - test-all ONLY=browsers
           - walkthrough
           - bench NAME=company ARGS=-reduced
           - new-user # from empty caches, because this workflow restores only root's

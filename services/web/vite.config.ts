@@ -1,6 +1,7 @@
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import { defineConfig, type Plugin } from "vite";
+import { supportedBrowsers, target } from "./compat/browsers.ts";
 
 /** Writes a .gz copy of each script and stylesheet, so that the gateway need not compress them. */
 const precompress: Plugin = {
@@ -29,9 +30,10 @@ const workerLicenses: Plugin = {
 export default defineConfig({
   base: "./", // the relay may be served under a path prefix
   logLevel: "warn",
-  plugins: [precompress, workerLicenses],
+  plugins: [supportedBrowsers, precompress, workerLicenses],
   build: {
     outDir: "../gateway/internal/webapp/dist/app",
+    target,
     emptyOutDir: true,
     assetsInlineLimit: 0,
     chunkSizeWarningLimit: 880, // about 290 KB gzipped; a test limits the first screen to 300 KB

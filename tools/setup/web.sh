@@ -1,8 +1,9 @@
 #!/bin/sh
 # Prints the path of a tool that the web app needs. If no suitable Node.js is installed, the script
 # downloads one and links it as .bin/nodejs, which the Makefile has on its PATH.
+# For "browsers", it checks for WebKitGTK's driver and Xvfb, and prints the path of Firefox.
 #
-# usage: web.sh node|chromium
+# usage: web.sh node|chromium|browsers
 set -eu
 cd "$(dirname "$0")/../.."
 
@@ -39,5 +40,11 @@ node)
 chromium)
     find_chromium || give_up 'install Chromium or Google Chrome, or set CHROMIUM to its path'
     ;;
-*) give_up 'usage: web.sh node|chromium' ;;
+browsers)
+    hint='on Debian, run: apt-get install firefox-esr webkit2gtk-driver xvfb xauth'
+    command -v WebKitWebDriver >/dev/null || give_up "install WebKitGTK's WebDriver; $hint"
+    command -v xvfb-run >/dev/null || give_up "install Xvfb; $hint"
+    command -v "${FIREFOX:-firefox-esr}" || command -v firefox || give_up "install Firefox, or set FIREFOX to its path; $hint"
+    ;;
+*) give_up 'usage: web.sh node|chromium|browsers' ;;
 esac

@@ -30,7 +30,7 @@ export function run(program: string, ...args: string[]): string {
   return execFileSync(program, args, { cwd: repositoryRoot, env, encoding: "utf8" }).trim();
 }
 
-async function freePort(): Promise<number> {
+export async function freePort(): Promise<number> {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;

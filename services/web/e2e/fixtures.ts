@@ -92,7 +92,10 @@ export const composer = (scope: Scope) => scope.getByPlaceholder(/^(Message |Rep
 
 /** Opens the app with a saved session. */
 export async function openAs(page: Page, { pubkey, secret, origin }: Client): Promise<Page> {
-  const session = { version: 0, state: { pubkey, credentials: { type: "key", secret: bytesToHex(secret) } } };
+  const session = {
+    version: 0,
+    state: { pubkey, credentials: { type: "key", secret: bytesToHex(secret) }, backedUp: true },
+  };
   await page.addInitScript(
     ({ key, json }) =>
       location.host &&

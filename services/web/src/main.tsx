@@ -3,7 +3,6 @@ import "@mantine/core/styles.layer.css";
 import "@mantine/notifications/styles.layer.css";
 import "./ui/ui.css";
 import { MantineProvider } from "@mantine/core";
-import { ModalsProvider } from "@mantine/modals";
 import { Notifications } from "@mantine/notifications";
 import { setNonce } from "get-nonce";
 import { createRoot } from "react-dom/client";
@@ -17,8 +16,11 @@ import { startWorker } from "./notifications/worker";
 import { isTransient } from "./relay/http";
 import { backoffMs } from "./relay/retry";
 import { restoreSession } from "./relay/session";
+import { Dialogs } from "./ui/Dialogs";
+import { ignoreComposingKeys } from "./ui/keys";
 import { Boundary } from "./ui/states";
 import { cssVariables, styleNonce, theme } from "./ui/theme";
+import { supportTranslation } from "./ui/translation";
 
 const requests: SWRConfiguration = {
   dedupingInterval: 500,
@@ -28,6 +30,8 @@ const requests: SWRConfiguration = {
 };
 
 setNonce(styleNonce); // for the scroll lock of dialogs
+supportTranslation();
+ignoreComposingKeys();
 restoreSession();
 const signingIn = resumeSignIn();
 signingIn?.catch(() => {}); // App shows the error, but may render only after the rejection
@@ -43,12 +47,12 @@ createRoot(document.getElementById("root") as HTMLElement).render(
   >
     <SWRConfig value={requests}>
       <Router hook={useHashLocation}>
-        <ModalsProvider>
+        <Dialogs>
           <Notifications position="top-center" />
           <Boundary>
             <App signingIn={signingIn} />
           </Boundary>
-        </ModalsProvider>
+        </Dialogs>
       </Router>
     </SWRConfig>
   </MantineProvider>,

@@ -21,6 +21,7 @@ import { signOut, useSession } from "../relay/session";
 import { openDialog, openForm, showError } from "../ui/actions";
 import { useCloseDrawer } from "../ui/layout";
 import { Boundary } from "../ui/states";
+import { openKeyBackup } from "./BackupReminder";
 import { startSignIn, useSignInInfo } from "./company";
 import { KeyBackup } from "./KeyBackup";
 
@@ -106,10 +107,7 @@ export function AccountMenu({ onEditProfile, children }: PropsWithChildren<{ onE
         )}
         {onEditProfile && !escrowed && <LinkAccount />}
         {credentials?.type === "key" && !escrowed && (
-          <Menu.Item
-            leftSection={<KeyRound />}
-            onClick={() => openDialog("Back up your key", <KeyBackup secret={credentials.secret} />)}
-          >
+          <Menu.Item leftSection={<KeyRound />} onClick={() => openKeyBackup(credentials.secret)}>
             Back up key
           </Menu.Item>
         )}

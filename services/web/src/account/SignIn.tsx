@@ -1,4 +1,4 @@
-import { Button, Checkbox, Divider, TextInput } from "@mantine/core";
+import { Button, Checkbox, Divider, Text, TextInput } from "@mantine/core";
 import { KeyRound, Puzzle, QrCode } from "lucide-react";
 import { generateSecretKey } from "nostr-tools/pure";
 import { bytesToHex } from "nostr-tools/utils";
@@ -7,6 +7,7 @@ import { openPairing } from "../pairing";
 import { parseCredentials, signIn } from "../relay/session";
 import { type Community, useCommunityName, useIsUnnamed } from "../state/community";
 import { ActionButton, Form, openForm } from "../ui/actions";
+import { isInstalled } from "../ui/device";
 import { Welcome } from "../ui/layout";
 import { Loading } from "../ui/states";
 import { CompanyButton } from "./CompanySignIn";
@@ -26,14 +27,15 @@ export function SignIn({ community, invited }: { community: Community | null; in
     );
   }
   if (account) {
-    const enter = () => signIn({ type: "key", secret: account.secret }, account.name);
+    const enter = (backedUp: boolean) =>
+      signIn({ type: "key", secret: account.secret }, { name: account.name, backedUp });
     return (
       <Welcome title="Back up your key" subtitle="It takes the place of a password.">
-        <Form submit="Continue" onSubmit={enter}>
+        <Form submit="Continue" onSubmit={() => enter(true)}>
           <KeyBackup secret={account.secret} />
           <Checkbox required label="I have saved my key" />
         </Form>
-        <ActionButton size="sm" action={enter}>
+        <ActionButton size="sm" action={() => enter(false)}>
           Do this later, from the account menu
         </ActionButton>
       </Welcome>
@@ -65,14 +67,17 @@ function NewAccount({ invited, onCreate }: { invited: boolean; onCreate(name: st
   if (!data && !error) return <Loading />;
   const escrow = data?.escrow;
   const offersKey = !escrow || !data.required;
+  // Someone who has installed the app almost always has an account, in the browser's separate storage.
+  const isReturning = !escrow && isInstalled();
   return (
     <>
       {escrow && <CompanyButton link={false} />}
       {escrow && offersKey && <Divider label={invited ? "or accept without one" : "or"} />}
+      {isReturning && <SignInAgain />}
       {offersKey && (
         <Form
           submit="Create account"
-          button={escrow ? { variant: "default" } : {}}
+          button={escrow || isReturning ? { variant: "default" } : {}}
           onSubmit={(field) => onCreate(field("name"))}
         >
           <TextInput
@@ -81,10 +86,30 @@ function NewAccount({ invited, onCreate }: { invited: boolean; onCreate(name: st
             autoComplete="name"
             maxLength={80}
             required
-            autoFocus={!escrow}
+            autoFocus={!escrow && !isReturning}
           />
         </Form>
       )}
+      {offersKey && (
+        <Text size="xs" c="dimmed" ta="center">
+          If you have been here before, sign in instead. A new account has none of your channels or messages.
+        </Text>
+      )}
+    </>
+  );
+}
+
+function SignInAgain() {
+  return (
+    <>
+      <Text>
+        The installed app does not share your browser's account. Open this workspace in the browser, choose{" "}
+        <b>Back up key</b> in the account menu, and copy the key.
+      </Text>
+      <Button leftSection={<KeyRound />} onClick={openCredentials}>
+        Sign in with your key
+      </Button>
+      <Divider label="or, if you are new" />
     </>
   );
 }

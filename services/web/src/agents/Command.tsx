@@ -37,7 +37,9 @@ export function Command({ token }: { token: string }) {
         {!program && "Add your program to that image. "}
         Then run:
       </Text>
-      <pre className="verbatim">{command}</pre>
+      <pre className="verbatim" translate="no">
+        {command}
+      </pre>
       <Group gap="xs">
         <CopyButton value={command}>
           {({ copied, copy }) => (

@@ -58,7 +58,9 @@ function Step({ title, status, output }: TurnStep) {
         {line}
         <ChevronRight className="step-marker" />
       </summary>
-      <pre className="verbatim">{showInvisible(output.trim())}</pre>
+      <pre className="verbatim" translate="no">
+        {showInvisible(output.trim())}
+      </pre>
     </details>
   );
 }

@@ -59,7 +59,11 @@ function Cause({ requested_by, prompt }: AgentRequest) {
 }
 
 const Verbatim = ({ text }: { text: string }) =>
-  text && <pre className="verbatim">{showInvisible(text)}</pre>;
+  text && (
+    <pre className="verbatim" translate="no">
+      {showInvisible(text)}
+    </pre>
+  );
 
 interface Write {
   channel: string;

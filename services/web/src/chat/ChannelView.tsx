@@ -16,6 +16,7 @@ import { ChannelHeader } from "./ChannelHeader";
 import { ChannelLabel } from "./ChannelLabel";
 import { Composer } from "./Composer";
 import { MessageList } from "./MessageList";
+import { useTypeAnywhere } from "./useTypeAnywhere";
 
 interface ChannelViewProps {
   id: string;
@@ -33,6 +34,7 @@ export function ChannelView({ id, thread, message }: ChannelViewProps) {
   useEffect(() => (available ? watchActivity(id) : undefined), [available, id]);
   const hasTurns = (useKnowsAgent() || Boolean(thread)) && available;
   useEffect(() => (hasTurns ? watchTurns(id) : undefined), [hasTurns, id]);
+  useTypeAnywhere();
 
   if (loading) return <Loading />;
   if (!channel) {

@@ -16,7 +16,7 @@ import { useChannelLabel } from "./ChannelLabel";
 import { maxTitleLength, withTitle } from "./ForumPost";
 import { editLastMessage } from "./MessageEditor";
 import { chatSyntaxTag } from "./RichText";
-import { hasKeyboard, isComposing, maxTextLength, TextEditor } from "./TextEditor";
+import { hasKeyboard, maxTextLength, TextEditor } from "./TextEditor";
 import { emptyDraft, useDraft } from "./useDraft";
 import { useMentions } from "./useMentions";
 import { useUploads } from "./useUploads";
@@ -102,7 +102,7 @@ export function Composer({ channel, thread }: ComposerProps) {
   };
 
   const handleTitleKey = (event: KeyboardEvent) => {
-    if (event.key !== "Enter" || isComposing(event)) return;
+    if (event.key !== "Enter") return;
     event.preventDefault();
     input.current?.focus();
   };

@@ -30,6 +30,7 @@ import { ActionButton } from "../ui/actions";
 import { StatusMark } from "../ui/emoji";
 import { describeError, formatDateTime, formatRecent, formatTime, plural } from "../ui/format";
 import { AgentBadge, AssistantBadge, Avatar, Name, OriginBadges } from "../ui/people";
+import { candidatesIn } from "../ui/references";
 import { Status } from "../ui/states";
 import { ApprovalCard } from "./Approval";
 import { AttachmentView, withoutAttachmentLinks } from "./Attachment";
@@ -65,7 +66,7 @@ function useMentionsMe(event: Event, edit = event): boolean {
   const isAgent = Boolean(useOwner(event.pubkey));
   const { name } = useProfile(me());
   if (!tagged || !isAgent || !taggedPeople(event).includes(me())) return tagged;
-  return [`@${name}`, npubEncode(me())].some((mention) => edit.content.includes(mention));
+  return candidatesIn(edit.content, [{ source: `@${name}` }, { source: npubEncode(me()) }]).length > 0;
 }
 
 function summaryOf(annotations: Event[]) {

@@ -104,10 +104,12 @@ function Rows({
   const scroller = useRef<HTMLDivElement>(null);
   const virtualizer = useRef<VirtualizerHandle>(null);
   const [linked] = useState(start === target);
+  const [offset] = useState(
+    history.place && history.place.row === start ? history.place.offset : -contextPixels,
+  );
   const arrived = useArrival(scroller, start, () => {
     const index = rows.findIndex(({ id }) => id === start);
-    if (index >= 0)
-      virtualizer.current?.scrollToIndex(index, linked ? { align: "center" } : { offset: -contextPixels });
+    if (index >= 0) virtualizer.current?.scrollToIndex(index, linked ? { align: "center" } : { offset });
     return index >= 0;
   });
   const { atBottom, scrollToBottom } = useStickToBottom(scroller, arrived && !hasNewer);
@@ -136,6 +138,14 @@ function Rows({
     const mark = `${unread.first} ${through}`;
     if (through && marked.current !== mark) markSeen(scope, through);
     marked.current = mark;
+
+    const top = rows.findIndex(({ id }) => id === onScreen[0]);
+    if (atEnd) history.place = undefined;
+    else if (onScreen[0] && virtualizer.current)
+      history.place = {
+        row: onScreen[0],
+        offset: element.scrollTop - virtualizer.current.getItemOffset(top),
+      };
 
     const middle = atEnd ? rows.at(-1)?.id : onScreen[onScreen.length >> 1];
     if (middle && rows.length >= minTrimmedRows) history.trim(middle);

@@ -3,6 +3,7 @@ import { type Event, Kind, tagValue } from "../relay/events";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { type CustomEmoji, emojiIn, emojiTag, loadEmojiTags } from "../state/customEmoji";
+import { groupBy } from "../state/groupBy";
 import { useProfiles } from "../state/people";
 import { showError } from "../ui/actions";
 import { EmojiImage } from "../ui/emoji";
@@ -42,7 +43,7 @@ export function Reactions(props: ReactionProps) {
   if (props.reactions.length === 0) return null;
   return (
     <Group gap={4} mt={6}>
-      {[...Map.groupBy(props.reactions, emojiOf)].map(([emoji, events]) => (
+      {[...groupBy(props.reactions, emojiOf)].map(([emoji, events]) => (
         <Chip
           key={emoji}
           emoji={emoji}

@@ -7,8 +7,9 @@ import { mentionedGroups } from "../state/groups";
 import { useProfiles } from "../state/people";
 import { Markdown } from "../ui/Markdown";
 import { longestFirst, type Reference, type Syntax } from "../ui/markup";
+import type { Target } from "./completion";
 import { emojiNamed, useEmoji } from "./emoji";
-import { groups, qualifiedMention, type Target } from "./useMentions";
+import { groups, qualifiedMention } from "./useMentions";
 
 /** The limit applies to each type of reference in a text. */
 const maxReferences = 50;

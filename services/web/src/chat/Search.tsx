@@ -129,7 +129,9 @@ function Result({ event, snippet }: SearchHit) {
           <ChannelLabel id={channel} /> · {formatRecent(event.created_at)}
         </Text>
       </Group>
-      {highlight(body, (text) => stripMarkers(files.length > 0 ? stripFiles(text) : text))}
+      <div dir="auto">
+        {highlight(body, (text) => stripMarkers(files.length > 0 ? stripFiles(text) : text))}
+      </div>
       {files.map((file) => (
         <Group key={file.x} gap={6} mt={4} c="dimmed" wrap="nowrap">
           <Paperclip />

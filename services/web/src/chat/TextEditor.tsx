@@ -12,6 +12,7 @@ import {
 import type { Channel } from "../state/channels";
 import { codesIn, useCustomEmoji } from "../state/customEmoji";
 import { IconButton } from "../ui/actions";
+import { shortcutOf } from "../ui/keys";
 import { endsInCode, endsInCodeBlock, type Syntax } from "../ui/markup";
 import { EmojiButton } from "./EmojiButton";
 import { emojiNamed, useEmoji } from "./emoji";
@@ -27,19 +28,17 @@ export const maxTextLength = 64_000;
 
 export const hasKeyboard = () => matchMedia("(pointer: fine), (pointer: none)").matches;
 
-/** The key code of a key press that an input method has handled. */
-const inputMethodKeyCode = 229;
-
-/** Safari ends the composition before it reports the Enter that confirmed it. */
-export const isComposing = (event: KeyboardEvent) =>
-  event.nativeEvent.isComposing || event.keyCode === inputMethodKeyCode;
-
 const formats = [
-  { label: "Bold", icon: Bold, key: "b", apply: (input: HTMLTextAreaElement) => toggleMarker(input, "**") },
+  {
+    label: "Bold",
+    icon: Bold,
+    shortcut: "Mod+B",
+    apply: (input: HTMLTextAreaElement) => toggleMarker(input, "**"),
+  },
   {
     label: "Italic",
     icon: Italic,
-    key: "i",
+    shortcut: "Mod+I",
     apply: (input: HTMLTextAreaElement) => toggleMarker(input, "_"),
   },
   { label: "Code", icon: Code, apply: formatCode },
@@ -134,7 +133,7 @@ export function TextEditor(props: TextEditorProps) {
     const { key, shiftKey, altKey, currentTarget } = event;
     const head = currentTarget.value.slice(0, currentTarget.selectionStart);
     const command = (event.ctrlKey || event.metaKey) && !altKey && !shiftKey;
-    const format = formats.find((format) => command && format.key === key);
+    const format = formats.find(({ shortcut }) => shortcut === shortcutOf(event));
     const enterSubmits = () => !shiftKey && !multiline && hasKeyboard() && !endsInCodeBlock(head);
     if (!command && suggestions.handleKey(event)) return true;
     if (key === ":") return closeEmojiCode(currentTarget, head);
@@ -174,7 +173,6 @@ export function TextEditor(props: TextEditorProps) {
         onSelect={({ currentTarget }) => setCaret(currentTarget.selectionStart)}
         onBlur={() => setCaret(0)}
         onKeyDown={(event) => {
-          if (isComposing(event)) return;
           if (handleKey(event)) event.preventDefault();
           else onKeyDown?.(event);
         }}
@@ -214,16 +212,25 @@ export function TextEditor(props: TextEditorProps) {
             onPick={(emoji) => withInput((input) => insertEmoji(input, emoji))}
           />
           {formats.map(({ label, icon, apply }) => (
-            <IconButton key={label} icon={icon} label={label} onClick={() => withInput(apply)} />
+            <IconButton
+              key={label}
+              icon={icon}
+              label={label}
+              onMouseDown={keepFocus}
+              onClick={() => withInput(apply)}
+            />
           ))}
           <IconButton
             icon={Eye}
             label="Preview"
             aria-pressed={previewing}
+            onMouseDown={keepFocus}
             onClick={() => setPreviewing(!previewing)}
           />
         </div>
-        <div className="composer-actions">{actions}</div>
+        <div className="composer-actions" onMouseDownCapture={keepFocus}>
+          {actions}
+        </div>
       </div>
     </div>
   );

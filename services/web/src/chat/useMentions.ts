@@ -1,12 +1,15 @@
 import { useEffect, useState } from "react";
 import { me } from "../relay/session";
 import { type Channel, visibleChannels } from "../state/channels";
+import { groupBy } from "../state/groupBy";
 import { groupTag, refreshGroups, useGroups } from "../state/groups";
 import { type Reader, readLeading, type Source, useReader } from "../state/lists";
 import { membersOf } from "../state/members";
 import { keySuffix, nameKey, qualifiedName } from "../state/namesakes";
 import { everybody, type Profile, profileOf, useProfiles } from "../state/people";
+import { joinsSign } from "../state/words";
 import { findReferences, longestFirst, type Reference, type Syntax } from "../ui/markup";
+import type { Target } from "./completion";
 import type { Draft } from "./useDraft";
 
 /** The values of a mention tag, which notifies the whole channel. */
@@ -20,20 +23,8 @@ const maxSearches = 20;
 /** Returns the text that mentions a user whose name is not unique. */
 export const qualifiedMention = (profile: Profile) => `@${qualifiedName(profile)}`;
 
-/** Something that the user can refer to. A reference without a target is an ambiguous name. */
-export interface Target extends Reference {
-  name: string;
-  group?: string;
-  /** The handle of a group of people. */
-  handle?: string;
-  /** Tells people with the same name apart, or describes a group of people. */
-  hint?: string;
-  /** Whether the person is in the channel. */
-  member?: boolean;
-}
-
 function peopleTargets(people: Profile[], reserved: string[], members: Set<string>): Target[] {
-  const byName = Map.groupBy(people, ({ name }) => nameKey(name));
+  const byName = groupBy(people, ({ name }) => nameKey(name));
   return [...byName].flatMap(([key, namesakes]) =>
     namesakes.flatMap((profile): Target[] => {
       const { name: shown, pubkey: person } = profile;
@@ -54,6 +45,9 @@ function peopleTargets(people: Profile[], reserved: string[], members: Set<strin
     }),
   );
 }
+
+const afterAtSign = new RegExp(String.raw`[@＠](?<!${joinsSign}.)([^\p{Cc}@＠]{0,60})`, "gu");
+const afterHashSign = new RegExp(String.raw`[#＃](?<!${joinsSign}.)(?![\s#＃])([^\p{Cc}#＃]{0,60})`, "gu");
 
 /** Returns the distinct texts that follow a pattern's matches. They may go on after the name. */
 const fragments = (text: string, pattern: RegExp) =>
@@ -97,8 +91,8 @@ function outsidersOf(references: Reference[], names?: Names): string[] {
  * its key. Text that was typed counts only if it is the whole name of exactly one person.
  */
 export function useMentions(channel: Channel, { text, picked }: Draft, syntax: Syntax) {
-  const names = fragments(text, /(?<![A-Za-z0-9])@([^\p{Cc}@]{0,60})/gu);
-  const links = fragments(text, /(?:^|[\s(])#(?![\s#])([^\p{Cc}#]{0,60})/gu);
+  const names = fragments(text, afterAtSign);
+  const links = fragments(text, afterHashSign);
   const hasAtSign = names.length > 0;
   const lookUp = (read: Reader) => lookUpNames(read, channel, names, links);
   const key = names.length + links.length > 0 && JSON.stringify([channel.id, names, links]);

@@ -22,11 +22,11 @@ export function useStickToBottom(scroller: RefObject<HTMLElement | null>, enable
       following.current = false;
       return;
     }
+    const position = () => ({ top: element.scrollTop, max: element.scrollHeight - element.clientHeight });
     let previous = { top: 0, max: 0 };
     const measure = () => {
       if (element.clientHeight === 0) return; // hidden behind a thread
-      const top = element.scrollTop;
-      const max = element.scrollHeight - element.clientHeight;
+      const { top, max } = position();
       const resized = Math.abs(max - previous.max); // measuring rows also moves the position
       if (max - top < tolerancePixels) following.current = true;
       else if (previous.top - top > resized) following.current = false;
@@ -37,14 +37,27 @@ export function useStickToBottom(scroller: RefObject<HTMLElement | null>, enable
     const onClick = ({ target }: MouseEvent) => {
       if ((target as Element).closest(folded)) following.current = false;
     };
-    const observer = new ResizeObserver(() => (following.current ? scrollToBottom() : measure()));
-    for (const target of [element, ...element.children]) observer.observe(target);
-    element.addEventListener("scroll", measure);
-    element.addEventListener("click", onClick);
+    const follow = () => {
+      scrollToBottom();
+      previous = position();
+    };
+    // The virtualizer scrolls whenever it moves or drops rows. Undoing that at once, before the browser
+    // reports it, leaves the reader as the only cause of a scroll event away from the bottom.
+    const moves = new MutationObserver((changes) => {
+      const movedRow = changes.some(({ target }) => target.parentNode?.parentNode === element);
+      if (following.current && (movedRow || position().max !== previous.max)) follow();
+    });
+    moves.observe(element, { attributeFilter: ["style"], subtree: true });
+    const resizes = new ResizeObserver(() => (following.current ? follow() : measure()));
+    for (const target of [element, ...element.children]) resizes.observe(target);
+    const listening = new AbortController();
+    // It captures, so that it runs before the virtualizer draws the rows that the reader has scrolled to.
+    element.addEventListener("scroll", measure, { capture: true, signal: listening.signal });
+    element.addEventListener("click", onClick, { signal: listening.signal });
     return () => {
-      observer.disconnect();
-      element.removeEventListener("scroll", measure);
-      element.removeEventListener("click", onClick);
+      moves.disconnect();
+      resizes.disconnect();
+      listening.abort();
     };
   }, [scroller, enabled, scrollToBottom]);
 

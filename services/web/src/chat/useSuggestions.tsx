@@ -7,17 +7,13 @@ import { type CustomEmoji, useCustomEmoji } from "../state/customEmoji";
 import { EmojiImage } from "../ui/emoji";
 import { endsInCode, type Reference } from "../ui/markup";
 import { Person } from "../ui/people";
+import { matchTargets, type Target, unfinishedIn } from "./completion";
 import { searchEmoji, useEmoji } from "./emoji";
-import type { Target } from "./useMentions";
 
 const maxSuggestions = 6;
 
-/** An unfinished mention, channel name or emoji code at the end of the text. A name can have spaces. */
-const trigger =
-  /(?<=^|[\s(])(?:@(?:[^\s@][^\n@#:]{0,40}(?<!\s)|[^\s@]?)|#[^\s#]{0,80}|:[a-z+-][a-z0-9_+-]{1,39})$/;
-
 /** Text such as :id or #12 is often meant as it is, so Enter completes it only after an arrow key. */
-const ambiguous = /^(?::|#\d*$)/;
+const ambiguous = /^(?::|[#＃]\p{N}*$)/u;
 
 export interface Suggestion {
   text: string;
@@ -64,24 +60,8 @@ function TargetView({ target, channel }: { target: Target; channel: Channel }) {
   );
 }
 
-function matchTargets(targets: Target[], typed: string, channel: Channel): Suggestion[] {
-  const query = typed.slice(1).toLowerCase();
-  const matches = ({ source }: Target) =>
-    source[0] === typed[0] &&
-    (source.toLowerCase().startsWith(query, 1) ||
-      source
-        .toLowerCase()
-        .split(/[\s_-]/)
-        .some((word) => word.startsWith(query)));
-  // Groups come last, so that a hasty Enter does not notify everyone.
-  const rank = ({ name, member, group, handle }: Target) => {
-    if (name.toLowerCase() === query) return 0;
-    if (group || handle) return 3;
-    return member ? 1 : 2;
-  };
-  return targets
-    .filter((target) => (target.person || target.channel || target.group || target.handle) && matches(target))
-    .sort((a, b) => rank(a) - rank(b) || a.source.localeCompare(b.source))
+function suggestTargets(targets: Target[], typed: string, channel: Channel): Suggestion[] {
+  return matchTargets(targets, typed)
     .slice(0, maxSuggestions)
     .map((target) => ({
       text: target.source,
@@ -131,16 +111,16 @@ export function useSuggestions({ channel, targets, withCustomEmoji, head, onPick
   const id = useId();
   const [selection, setSelection] = useState({ head: "", index: 0 });
   const [dismissed, setDismissed] = useState<{ start: number; text: string }>();
-  const match = head.match(trigger);
-  const start = match?.index ?? 0;
-  const isDismissed = dismissed?.start === start && match?.[0].startsWith(dismissed.text);
+  const unfinished = unfinishedIn(head);
+  const start = head.length - unfinished.length;
+  const isDismissed = dismissed?.start === start && unfinished.startsWith(dismissed.text);
   if (dismissed && !head.startsWith(dismissed.text, dismissed.start)) setDismissed(undefined);
-  const typed = match && !isDismissed && !endsInCode(head) ? match[0] : "";
+  const typed = unfinished && !isDismissed && !endsInCode(head) ? unfinished : "";
   const emoji = useEmoji(typed.startsWith(":")).data;
   const custom = useCustomEmoji(withCustomEmoji && typed.startsWith(":")).data;
   const suggestions: Suggestion[] = emoji
     ? matchEmoji(emoji, custom ?? [], typed)
-    : matchTargets(targets, typed, channel);
+    : suggestTargets(targets, typed, channel);
   const initial = ambiguous.test(typed) ? -1 : 0;
   const selected = selection.head === head ? Math.min(selection.index, suggestions.length - 1) : initial;
 

@@ -1,5 +1,6 @@
 // The microphone and the speakers, on the browser's Opus codec (WebCodecs).
 
+import { isIos } from "../ui/device";
 import captureUrl from "./capture.js?url";
 
 const sampleRate = 48_000;
@@ -30,7 +31,12 @@ async function checkSupport() {
     "AudioEncoder" in window &&
     "AudioDecoder" in window &&
     (await AudioEncoder.isConfigSupported(encoding)).supported;
-  if (!supported) throw new Error("This browser does not support huddles. Update it, or use Chrome or Edge.");
+  if (supported) return;
+  throw new Error(
+    isIos()
+      ? "On an iPhone or iPad, huddles need iOS 26 or later, in every browser."
+      : "This browser does not support huddles. They work in Chrome, Edge, Safari 26 and, on a computer, Firefox 130.",
+  );
 }
 
 /** Reports whether a frame's header says that its sender is speaking. */
@@ -79,7 +85,7 @@ export async function openAudio(events: AudioEvents) {
     context.createMediaStreamSource(stream).connect(capture);
   } catch (cause) {
     close();
-    throw new Error("This browser could not start the audio. Update it, or use Chrome or Edge.", { cause });
+    throw new Error("The audio could not be started. Reload the page, and try again.", { cause });
   }
   for (const track of stream.getTracks())
     track.onended = () => events.onFailure(new Error("The microphone was disconnected."));

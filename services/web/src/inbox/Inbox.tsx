@@ -23,7 +23,7 @@ import { Page } from "../ui/layout";
 import { Person } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
 import { fetchItems, type Items } from "./items";
-import { Byline, Section } from "./parts";
+import { Byline, LinkedCard, Section } from "./parts";
 
 /** The limit applies to unread conversations, to unread threads and to the other followed threads. */
 const maxListed = 50;
@@ -166,7 +166,7 @@ function Card({
   children,
 }: PropsWithChildren<{ message: Event; to: string; isNew: boolean }>) {
   return (
-    <article className="card">
+    <LinkedCard to={to}>
       <Group gap="xs" mb={6} wrap="nowrap" align="start">
         <Byline message={message} />
         {isNew && <Status tone="warn">New</Status>}
@@ -175,14 +175,14 @@ function Card({
         </Anchor>
       </Group>
       {children}
-    </article>
+    </LinkedCard>
   );
 }
 
 function ConversationCard({ scope, items }: { scope: Unread; items: Items }) {
   const last = items.messages.get(scope.last);
   return (
-    <article className="card">
+    <LinkedCard to={channelPath(scope.channel)}>
       <Group gap="xs" mb={6} wrap="nowrap" align="start">
         {last ? <Byline message={last} /> : <ChannelLabel id={scope.channel} />}
         <Group gap="xs" ml="auto" flex="none">
@@ -193,7 +193,7 @@ function ConversationCard({ scope, items }: { scope: Unread; items: Items }) {
         </Group>
       </Group>
       {last && <Excerpt message={last} items={items} />}
-    </article>
+    </LinkedCard>
   );
 }
 
@@ -201,7 +201,7 @@ function ThreadCard({ scope, items }: { scope: Unread; items: Items }) {
   const root = items.messages.get(scope.thread ?? "");
   const last = items.messages.get(scope.last);
   return (
-    <article className="card">
+    <LinkedCard to={channelPath(scope.channel, scope.thread)}>
       <Group gap="xs" mb={6} wrap="nowrap" align="start">
         {root ? (
           <Byline message={root} />
@@ -226,6 +226,6 @@ function ThreadCard({ scope, items }: { scope: Unread; items: Items }) {
           </div>
         </Stack>
       )}
-    </article>
+    </LinkedCard>
   );
 }

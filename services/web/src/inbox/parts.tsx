@@ -1,5 +1,6 @@
 import { Group, Stack, Text } from "@mantine/core";
-import type { ReactNode } from "react";
+import type { MouseEvent, PropsWithChildren, ReactNode } from "react";
+import { navigate } from "wouter/use-hash-location";
 import { useChannelLabel } from "../chat/ChannelLabel";
 import { type Event, tagValue } from "../relay/events";
 import { useProfile } from "../state/people";
@@ -15,6 +16,22 @@ export function Section({ title, children }: { title: string; children: ReactNod
       <Heading>{title}</Heading>
       {children}
     </Stack>
+  );
+}
+
+/** A card that leads to a path when its text is clicked. For the keyboard, it must also contain a link there. */
+export function LinkedCard({ to, children }: PropsWithChildren<{ to?: string }>) {
+  const open = ({ target, currentTarget }: MouseEvent) => {
+    const element = target as Element;
+    const isControl = element.closest("a, button, input, textarea, label, summary, audio, video, pre");
+    // A menu's clicks also arrive here, from its portal. A drag that selects text ends with a click.
+    if (to && !isControl && currentTarget.contains(element) && !getSelection()?.toString()) navigate(to);
+  };
+  return (
+    // biome-ignore lint/a11y/useKeyWithClickEvents: the card's link serves the keyboard
+    <article className="card" onClick={open}>
+      {children}
+    </article>
   );
 }
 

@@ -3,6 +3,7 @@ import { type PropsWithChildren, useEffect, useState } from "react";
 import { now } from "../relay/events";
 import { type Account, loadAccount, savePreferences, useAccount } from "../state/notifications";
 import { ActionButton, type Fields, Form, showError, showSuccess } from "../ui/actions";
+import { isInstalled, isIos } from "../ui/device";
 import { formatDateTime } from "../ui/format";
 import { Async } from "../ui/states";
 import { isEnabled, setEnabled } from "./device";
@@ -63,6 +64,13 @@ const explanations = {
   granted: "They appear while Apiary is open in a tab.",
 };
 
+function whyNoPush(): string {
+  if (!isSecureContext) return "They need a secure connection. Open this site with HTTPS.";
+  if (isIos() && !isInstalled())
+    return "Add Apiary to the Home Screen first, and sign in there again. If you have a key, copy it from Back up key in the account menu.";
+  return "This browser does not support them.";
+}
+
 function ThisDevice({ account }: { account?: Account }) {
   const [allowed, setAllowed] = useState(permission);
   const [desktop, setDesktop] = useState(() => isEnabled("desktop"));
@@ -91,9 +99,7 @@ function ThisDevice({ account }: { account?: Account }) {
       <Switch
         label="Push notifications"
         description={
-          supportsPush()
-            ? "They arrive while you are away, even if Apiary is closed."
-            : "They need HTTPS. On an iPhone or iPad, add Apiary to the Home Screen first."
+          supportsPush() ? "They arrive while you are away, even if Apiary is closed." : whyNoPush()
         }
         disabled={!supportsPush() || allowed === "denied" || !account || busy}
         checked={hasPush(account)}

@@ -45,6 +45,10 @@ interface Session {
   pendingName?: string;
   /** The relay keeps the key, so the user needs no backup. */
   escrowed?: boolean;
+  /** The user has a copy of their key outside this browser. */
+  backedUp?: boolean;
+  /** When to ask for a backup again, in Unix seconds. */
+  remindAt?: number;
   /** The secret of the session that saves a user who holds their key from signing each request. */
   bearer?: string;
   /** The name and Base64 picture from company sign-in, until they have been published. */
@@ -126,9 +130,16 @@ export function parseCredentials(text: string): Credentials {
   throw new Error("Enter a secret key that starts with nsec1, or a URL that starts with bunker://.");
 }
 
-export async function signIn(credentials: Credentials, pendingName?: string) {
+/** created describes a key that was made in this browser. Any other key came from a copy. */
+export async function signIn(credentials: Credentials, created?: { name: string; backedUp: boolean }) {
   signer = openSigner(credentials, true);
-  useSession.setState({ credentials, pendingName, pubkey: await (await signer).getPublicKey() });
+  const pubkey = await (await signer).getPublicKey();
+  useSession.setState({
+    credentials,
+    pubkey,
+    pendingName: created?.name,
+    backedUp: created?.backedUp ?? true,
+  });
 }
 
 /** Reports whether the relay signs for this browser. */

@@ -23,7 +23,13 @@ function parse(patch: string) {
 export default function Patch({ patch }: { patch: string }) {
   const { hunks, tokens } = useMemo(() => parse(patch), [patch]);
   return (
-    <Diff className="repo-patch" viewType="unified" diffType="modify" hunks={hunks} tokens={tokens}>
+    <Diff
+      className="repo-patch notranslate"
+      viewType="unified"
+      diffType="modify"
+      hunks={hunks}
+      tokens={tokens}
+    >
       {(hunks) =>
         hunks.flatMap((hunk) => [
           <Decoration key={`header ${hunk.content}`}>{hunk.content}</Decoration>,

@@ -2,6 +2,7 @@ import { lazy, type PropsWithChildren, Suspense } from "react";
 import { Link } from "wouter";
 import { isAgentPush } from "../chat/rows";
 import { type Event, tagsNamed, tagValue } from "../relay/events";
+import { groupBy } from "../state/groupBy";
 import { plural } from "../ui/format";
 import { Name } from "../ui/people";
 import { Series } from "../ui/Series";
@@ -91,7 +92,7 @@ export function PushNotice({ event }: { event: Event }) {
   const [, owner = "", repo = ""] = tagsNamed(event, "repository")[0] ?? [];
   const at = { owner, repo };
   const updates = tagsNamed(event, "ref").map(parseUpdate);
-  const phrases = [...Map.groupBy(updates, phraseKey)].map(([key, alike]) => (
+  const phrases = [...groupBy(updates, phraseKey)].map(([key, alike]) => (
     <Phrase key={key} at={at} updates={alike} merged={tagValue(event, "merged")} />
   ));
   const more = tagValue(event, "more");

@@ -4,10 +4,11 @@ import { useEffect, useState } from "react";
 import useSWR from "swr";
 import { Link } from "wouter";
 import { MessageBody } from "../chat/Message";
-import { Byline, Section } from "../inbox/parts";
+import { Byline, LinkedCard, Section } from "../inbox/parts";
 import { type Event, Kind, messageKinds, oldestFirst, tagValue } from "../relay/events";
 import { query } from "../relay/http";
 import { useChannelUnavailable } from "../state/channels";
+import { groupBy } from "../state/groupBy";
 import { contextPath } from "../state/links";
 import { onChannelEvent } from "../state/messages";
 import {
@@ -92,7 +93,7 @@ function Sections({ entries }: { entries: Entry[] }) {
       </Empty>
     );
   }
-  const groups = Map.groupBy(
+  const groups = groupBy(
     entries,
     ({ event }) => (isDue(event) && "Due") || (dueAt(event) ? "Upcoming" : "For later"),
   );
@@ -110,7 +111,7 @@ function Card({ event, content, message, edit }: Entry) {
   const readable = lost ? undefined : message;
   const note = noteOf(content);
   return (
-    <article className="card">
+    <LinkedCard to={readable && contextPath(readable)}>
       {readable && (
         <>
           <Group gap="xs" mb={6} wrap="nowrap" align="start">
@@ -153,6 +154,6 @@ function Card({ event, content, message, edit }: Entry) {
           <Status tone={isDue(event) ? "warn" : "neutral"}>{formatRecent(dueAt(event))}</Status>
         )}
       </Group>
-    </article>
+    </LinkedCard>
   );
 }

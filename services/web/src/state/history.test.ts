@@ -127,6 +127,17 @@ test("paging through a long channel in both directions keeps a bounded window", 
   }
 });
 
+test("trimming around the user's unsent message keeps the newest rows", async () => {
+  const { history, log, post, drain } = setUp(0);
+  void history.open();
+  await drain();
+  for (let i = 0; i <= maxRows; i++) post();
+  await drain();
+  history.trim("unsent");
+  assert.ok(history.rows.length < maxRows);
+  assert.equal(history.rows.at(-1), log.at(-1));
+});
+
 test("an acknowledged message is shown once, and takes its place when it is delivered", async () => {
   const { history, post, drain } = setUp(0);
   void history.open();

@@ -51,6 +51,8 @@ function without(events: Event[], others: Event[]): Event[] {
 /** Must receive the channel's live events from before its first request. */
 export class History {
   readonly store = createStore<HistoryState>(() => ({ rows: [], hasOlder: false, hasNewer: false }));
+  /** Where the reader is, unless that is the end: the top row on screen, and the pixels of it above the edge. */
+  place?: { row: string; offset: number };
   #page: Page = { entries: [], hasOlder: false, hasNewer: false };
   /** Live rows that are in no page. They follow the entries. */
   #live: Event[] = [];
@@ -186,16 +188,19 @@ export class History {
     this.#acknowledged = this.#acknowledged.flatMap(remove);
   }
 
-  /** Drops rows from the end that is farther from the given row, if the window is too large. */
+  /**
+   * Drops rows from the end that is farther from the given row, if the window is too large. A row that
+   * is not an entry is a thread's first message, or else one of the user's that has not been delivered.
+   */
   trim(keep: string) {
     const entries = this.#entries();
     if (entries.length <= maxRows || this.#request) return;
     const index = entries.findIndex(({ id }) => id === keep);
+    const isNearStart = index < 0 ? keep === this.scope.thread : index < entries.length / 2;
     const count = Math.max(trimmedRows, Math.ceil(entries.length * 0.6));
-    this.#page =
-      index < entries.length / 2
-        ? { ...this.#page, entries: entries.slice(0, count), hasNewer: true }
-        : { ...this.#page, entries: entries.slice(-count), hasOlder: true };
+    this.#page = isNearStart
+      ? { ...this.#page, entries: entries.slice(0, count), hasNewer: true }
+      : { ...this.#page, entries: entries.slice(-count), hasOlder: true };
     this.#live = [];
     this.#publish();
   }

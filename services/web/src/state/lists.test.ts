@@ -36,3 +36,8 @@ test("a name is found at the start of a sentence, behind its namesakes", async (
   const found = await readLeading(createReader(), source, "Ann Zed, are you there?");
   assert.deepEqual(found, ["Ann", "Ann Ames", "Ann Zed"]);
 });
+
+test("a name is found before an honorific, in a script without spaces", async () => {
+  const source = sourceOf("佐藤", "田中", "田村", "田辺");
+  assert.ok((await readLeading(createReader(), source, "田辺さん、確認お願いします")).includes("田辺"));
+});

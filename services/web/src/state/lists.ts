@@ -4,6 +4,7 @@
 import { useEffect, useMemo, useState } from "react";
 import { create } from "zustand";
 import { retry } from "../relay/retry";
+import { nameEnds } from "./words";
 
 /** How long typing must pause before a list is searched. */
 const typingDelayMs = 120;
@@ -50,7 +51,7 @@ export function createReader(): Reader {
  * words to the search until all matches fit in a page. An exact match sorts first, so no page omits it.
  */
 export async function readLeading<T>(read: Reader, source: Source<T>, text: string): Promise<T[]> {
-  const ends = [...text.matchAll(/[\p{L}\p{M}\p{N}]+/gu)].map((word) => word.index + word[0].length);
+  const ends = nameEnds(text);
   const items: T[] = [];
   for (const end of ends.length > 0 ? ends : [0]) {
     const page = await read(source, text.slice(0, end));
@@ -98,7 +99,10 @@ export function useReader<T>(key: string | false, load: (read: Reader) => Promis
 
 /** Returns at least the items that match a text. showMore is set while there are more. */
 export function useList<T>(source: Source<T> | false, text = "") {
-  const q = text.trim().replace(/^[#@]/, "").slice(0, 60);
+  const q = text
+    .trim()
+    .replace(/^[#＃@＠]/, "")
+    .slice(0, 60);
   const [shown, setShown] = useState({ q, pages: 1 });
   const pages = shown.q === q ? shown.pages : 1;
   const { data, error, mutate } = useReader(source && JSON.stringify([source.id, q, pages]), (read) =>

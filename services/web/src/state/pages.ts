@@ -109,8 +109,8 @@ function createHistory(scope: Scope) {
 }
 
 /**
- * Loads a watched channel or one of its threads: at the target, or else at the first unread message,
- * or else at the end. The rows end with the unsent messages.
+ * Loads a watched channel or one of its threads: at the target, or else where the reader left it,
+ * at the first unread message or at the end. The rows end with the unsent messages.
  */
 export function useHistory(channel: string, thread?: string, target?: string) {
   // Pages are loaded after the subscription has started, so that no event falls between them.
@@ -130,7 +130,7 @@ export function useHistory(channel: string, thread?: string, target?: string) {
     const isFirst = opened.current !== history;
     if (!ready || !(isFirst || target)) return;
     opened.current = history;
-    const row = target ?? unreadIn(history.scope)?.first;
+    const row = target ?? history.place?.row ?? unreadIn(history.scope)?.first;
     void (isFirst ? history.reopen(row) : history.open(row));
     setPositioned(history);
   }, [history, ready, target]);

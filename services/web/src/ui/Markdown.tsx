@@ -9,6 +9,7 @@ import { channelPath } from "../state/channels";
 import { showError } from "./actions";
 import { EmojiImage } from "./emoji";
 import { type Markup, maxSyncLength, type Reference, type Syntax, toHtml } from "./markup";
+import { candidatesIn } from "./references";
 import { parseInWorker } from "./slowMarkup";
 
 /** Longer code blocks start collapsed. */
@@ -22,6 +23,8 @@ const highlightBudgetMs = 500;
 
 /** Further custom emoji in a text stay codes. */
 const maxImages = 200;
+
+const rightToLeft = /[\p{sc=Arabic}\p{sc=Hebrew}\p{sc=Syriac}\p{sc=Thaana}\p{sc=Nko}\p{sc=Adlam}]/u;
 
 export const allowedTags =
   "a blockquote br code del em h1 h2 h3 h4 h5 h6 hr li mark ol p pre strong table tbody td th thead tr ul";
@@ -105,8 +108,14 @@ function render({ html, found }: Markup, onPerson: (pubkey: string) => void, slo
     RETURN_DOM_FRAGMENT: true,
   });
   if (!fragment) return new DocumentFragment();
-  for (const block of fragment.children) block.setAttribute("dir", block.tagName === "PRE" ? "ltr" : "auto");
+  for (const block of fragment.children) {
+    block.setAttribute("dir", block.tagName === "PRE" ? "ltr" : "auto");
+    block.toggleAttribute("data-rtl", rightToLeft.test(block.textContent));
+  }
+  // An element with a direction of its own does not affect the direction of its line.
+  for (const code of fragment.querySelectorAll("code")) Object.assign(code, { dir: "ltr", translate: false });
   for (const link of fragment.querySelectorAll("a")) {
+    if (link.href.includes(link.textContent)) link.dir = "ltr";
     if (isPermalink(link.href)) {
       if (link.textContent === link.href) link.textContent = "linked message";
       continue;
@@ -119,7 +128,7 @@ function render({ html, found }: Markup, onPerson: (pubkey: string) => void, slo
   for (const mark of fragment.querySelectorAll("mark")) {
     const { person, channel, image } = found[Number(mark.dataset.ref)] ?? {};
     const className = "reference";
-    mark.dir = "auto";
+    Object.assign(mark, { dir: "auto", translate: false });
     mark.classList.toggle("other", Boolean(channel || (person && person !== me())));
     if (person) wrap(mark, create("button", { type: "button", className, onclick: () => onPerson(person) }));
     if (channel) wrap(mark, create("a", { className, href: `#${channelPath(channel)}` }));
@@ -145,7 +154,7 @@ interface MarkdownProps {
 /** Renders untrusted Markdown. Only this and repositories/documentDom.ts may turn user input into HTML. */
 export function Markdown({ text, references = [], syntax = "markdown", onPerson }: MarkdownProps) {
   const container = useRef<HTMLDivElement>(null);
-  const json = JSON.stringify(references.filter(({ source }) => text.includes(source))); // compared by value
+  const json = JSON.stringify(candidatesIn(text, references)); // compared by value
   const [slots, setSlots] = useState(noSlots);
   const openPerson = useEffectEvent((pubkey: string) => onPerson?.(pubkey));
   useLayoutEffect(() => {
@@ -175,5 +184,5 @@ export function SourceCode({ text, language }: { text: string; language: string 
     container.current?.replaceChildren(code);
     if (text.length <= maxHighlightedLength) highlight(code).catch(console.warn);
   }, [text, language]);
-  return <span ref={container} />;
+  return <span ref={container} translate="no" />;
 }

@@ -2,6 +2,7 @@
 // unlikely to be a path, an identifier, a pattern or a configuration file.
 
 import { Tokenizer, type TokenizerObject } from "marked";
+import { charBefore, maskLetters } from "./scriptSyntax";
 
 const standard = Tokenizer.prototype;
 const never = () => undefined;
@@ -17,6 +18,8 @@ const listLike = /^- .*(?:\n(?![ \t]*$| {0,3}(?:```|~~~)).+)*/my;
 /** Next to these, a delimiter is part of a name, path or expression. marked masks a backslash as "+". */
 const joinsBefore = /[A-Za-z0-9/\\.=$*_+-]/;
 const joinsAfter = /^(?:[A-Za-z0-9/\\*_]|\.[A-Za-z0-9])/;
+/** The rest of a file's name in any script, as in 報告書_最終_版.xlsx. */
+const fileName = /^_[\p{L}\p{N}_]{1,100}\.[A-Za-z0-9]/u;
 const nameOrGlob = /^(?:__|\*[./]|\*\*\/)/;
 const linkTarget = /^(?:https?:\/\/|mailto:)/i;
 
@@ -26,13 +29,20 @@ function matchStart(pattern: RegExp, source: string): string | undefined {
 }
 
 /**
- * Returns a tokenizer that finds a token without parsing its content. The content of a rejected token
- * is parsed again as text, which would take exponential time if such tokens are nested.
+ * Finds a token without parsing its content. The content of a rejected token is parsed again as text,
+ * which would take exponential time if such tokens are nested. A copy of the tokenizer would not do,
+ * because marked caches the position of the last delimiter by tokenizer.
  */
-function shallow(tokenizer: Tokenizer): Tokenizer {
-  const lexer = Object.create(tokenizer.lexer, { inlineTokens: { value: () => [] } });
-  return Object.create(tokenizer, { lexer: { value: lexer } });
+function shallow<T>(tokenizer: Tokenizer, find: () => T): T {
+  const { lexer } = tokenizer;
+  tokenizer.lexer = Object.create(lexer, { inlineTokens: { value: () => [] } });
+  const token = find();
+  tokenizer.lexer = lexer;
+  return token;
 }
+
+/** Accepts the toolbar's italics in a sentence without spaces, as in これは_斜体_です, but not 売上_2026_合計. */
+export const chatHooks = maskLetters(String.raw`(?=_(?!\d))|(?<=(?<!\d)_.)`);
 
 /** Overrides marked's tokenizers. Returning undefined rejects the syntax, and false accepts the default. */
 export const chatTokenizer: TokenizerObject = {
@@ -56,15 +66,17 @@ export const chatTokenizer: TokenizerObject = {
   },
   escape: never,
   emStrong(source, masked, previous) {
-    if (!/^[*_]/.test(source) || nameOrGlob.test(source)) return;
+    if (!/^[*_]/.test(source) || nameOrGlob.test(source) || fileName.test(source)) return;
     const before = masked[masked.length - source.length - 1] ?? "";
     if (joinsBefore.test(before) || /[A-Za-z0-9]/.test(previous ?? "")) return;
-    const token = standard.emStrong.call(shallow(this), source, masked, previous);
+    const token = shallow(this, () =>
+      standard.emStrong.call(this, source, masked, charBefore(source, masked, previous)),
+    );
     return token && !joinsAfter.test(source.slice(token.raw.length)) ? false : undefined;
   },
   del: (source) => (source.startsWith("~~") ? false : undefined),
   link(source) {
-    const token = /^!?\[/.test(source) && standard.link.call(shallow(this), source);
+    const token = /^!?\[/.test(source) && shallow(this, () => standard.link.call(this, source));
     return token && linkTarget.test(token.href) ? false : undefined;
   },
   autolink: (source) => (linkTarget.test(source.slice(1, 10)) ? false : undefined),

@@ -16,8 +16,17 @@ export function EmojiImage({ code, hash }: Pick<CustomEmoji, "code" | "hash">) {
   return error ? code : <span className="custom-emoji" role="img" aria-label={code} />;
 }
 
-/** Matches one emoji. Any other text beside a name could pass for a badge. */
-const oneEmoji = /^(?:\p{RGI_Emoji}|\p{Extended_Pictographic})$/v;
+const pictograph = String.raw`\p{Extended_Pictographic}(?:\uFE0F|\p{Emoji_Modifier})?`;
+const flag = String.raw`\p{Regional_Indicator}{2}|🏴[\u{E0020}-\u{E007F}]{6}`;
+
+/**
+ * Matches one emoji, because any other text beside a name could pass for a badge. It follows the grammar of
+ * UTS 51, since \p{RGI_Emoji} needs Safari 17.
+ */
+const oneEmoji = new RegExp(
+  String.raw`^(?:${pictograph}(?:\u200D${pictograph}){0,3}|${flag}|[#*0-9]\uFE0F\u20E3)$`,
+  "u",
+);
 
 /** The emoji of a status. With lookUp, it loads the community's emoji if the status only names one. */
 export function StatusEmoji({

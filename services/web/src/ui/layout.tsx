@@ -7,9 +7,13 @@ import { titlePrefix, useAttention } from "./attention";
 import { formatCount } from "./format";
 import logo from "./logo.svg";
 import { Boundary } from "./states";
+import { useBackToClose } from "./useBackToClose";
+
+/** The drawer is "left" when the user has chosen something in it, which then decides where the focus goes. */
+type DrawerState = "open" | "dismissed" | "left";
 
 /** Opens or closes the navigation drawer, which replaces the sidebar on phones. */
-const SetDrawer = createContext((_open: boolean) => {});
+const SetDrawer = createContext((_state: DrawerState) => {});
 
 interface ShellProps extends PropsWithChildren {
   title: string;
@@ -22,7 +26,9 @@ interface ShellProps extends PropsWithChildren {
 /** The frame of every signed-in screen. */
 export function Shell({ title, action, navigation, footer, children }: ShellProps) {
   const wide = useMediaQuery("(min-width: 48em)", undefined, { getInitialValueInEffect: false });
-  const [open, setOpen] = useState(false);
+  const [drawer, setDrawer] = useState<DrawerState>("dismissed");
+  const dismiss = () => setDrawer("dismissed");
+  useBackToClose(drawer === "open" && !wide, dismiss);
   const sidebar = (
     <nav className="sidebar">
       <div className="pane-header">
@@ -35,11 +41,17 @@ export function Shell({ title, action, navigation, footer, children }: ShellProp
     </nav>
   );
   return (
-    <SetDrawer value={setOpen}>
+    <SetDrawer value={setDrawer}>
       {wide ? (
         sidebar
       ) : (
-        <Drawer.Root opened={open} onClose={() => setOpen(false)} size="min(20rem, 85vw)" zIndex={150}>
+        <Drawer.Root
+          opened={drawer === "open"}
+          onClose={dismiss}
+          returnFocus={drawer !== "left"}
+          size="min(20rem, 85vw)"
+          zIndex={150}
+        >
           <Drawer.Overlay />
           <Drawer.Content aria-label="Navigation">{sidebar}</Drawer.Content>
         </Drawer.Root>
@@ -54,7 +66,7 @@ export function Shell({ title, action, navigation, footer, children }: ShellProp
 /** Returns a function that closes the navigation drawer. */
 export function useCloseDrawer() {
   const setDrawer = use(SetDrawer);
-  return () => setDrawer(false);
+  return () => setDrawer("left");
 }
 
 export const reveal = (element: HTMLElement | null) =>
@@ -83,7 +95,7 @@ export function NavItem({ to, icon, label, tabIndex, quiet, children }: NavItemP
     >
       {icon}
       <Text span inherit truncate flex={1} title={label}>
-        {label}
+        <bdi>{label}</bdi>
       </Text>
       {children}
     </Link>
@@ -121,12 +133,18 @@ export function Header({ title, icon, subtitle, actions }: HeaderProps) {
         data-unread={attention.unread}
         data-urgent={attention.urgent}
         aria-label={attention.unread ? "Open navigation, unread messages" : "Open navigation"}
-        onClick={() => setDrawer(true)}
+        onClick={() => setDrawer("open")}
       />
       {icon}
       <div className="pane-title">
-        <h1>{title}</h1>
-        {subtitle && <p title={subtitle}>{subtitle}</p>}
+        <h1>
+          <bdi>{title}</bdi>
+        </h1>
+        {subtitle && (
+          <p title={subtitle}>
+            <bdi>{subtitle}</bdi>
+          </p>
+        )}
       </div>
       <Group gap="xs" ml="auto" flex="none">
         {actions}

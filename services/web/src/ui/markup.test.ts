@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { Lexer } from "marked";
 import { codeBlock, endsInCodeBlock, findReferences, longestFirst, toHtml } from "./markup";
@@ -21,6 +22,55 @@ test("findReferences matches whole names outside code and links", () => {
       expected,
       text,
     );
+  }
+});
+
+// The SDK's tests read the same cases.
+test("findReferences finds the people whom the relay and the CLI find", () => {
+  const file = new URL("../../../../pkg/nostr/mention/testdata/cases.json", import.meta.url);
+  const table: { names: string[]; cases: { text: string; mentions: string[] }[] } = JSON.parse(
+    readFileSync(file, "utf8"),
+  );
+  const people = table.names.map((name) => ({ source: `@${name}` })).sort(longestFirst);
+  for (const syntax of ["chat", "markdown"] as const) {
+    const found = table.cases.map(({ text }) => ({
+      text,
+      mentions: findReferences(text, people, syntax).map(({ source }) => source.slice(1)),
+    }));
+    assert.deepEqual(found, table.cases);
+  }
+});
+
+test("a reference is shown as it was typed, in text of any length", () => {
+  for (const length of [0, 20_000]) {
+    const { html } = toHtml(`詳細は＃Devで。＠samさん ${"x".repeat(length)}`, references);
+    assert.match(html, /詳細は<mark data-ref="0">＃Dev<\/mark>で。<mark data-ref="1">＠sam<\/mark>さん/);
+  }
+});
+
+test("a link ends where the sentence goes on", () => {
+  for (const [before, link, after] of [
+    ["", "https://example.com/docs", "。確認してください"],
+    ["„", "https://example.com/a", "“"],
+    ["«", "https://example.com/a", "»."],
+    ["（", "https://example.com/a?b=1", "）です"],
+    ["「詳細 ", "www.example.com", "」"],
+    ["انظر ", "https://example.com/a", "، شكرا"],
+    ["", "https://example.com/a", "\u200f"],
+    ["", "https://example.com/a", ".…"],
+    ["", "https://example.com/a", "🎉"],
+    ["詳細は", "https://example.com/docs", "を見て"],
+    ["", "https://example.com/docs", "에서"],
+    ["请看", "https://example.com", "了解"],
+    ["", "https://ja.wikipedia.org/wiki/ジョン・レノンの歌", "。"],
+    ["", "https://ja.wikipedia.org/wiki/JR東日本", ""],
+    ["(", "https://en.wikipedia.org/wiki/Michelson–Morley_(physics)", ")"],
+    ["", "https://fa.wikipedia.org/wiki/نرم\u200cافزار", "؟"],
+  ]) {
+    for (const syntax of ["chat", "markdown"] as const) {
+      const { html } = toHtml(`${before}${link}${after}`, [], syntax);
+      assert.equal(html.match(/<a [^>]*>(.*)<\/a>/)?.[1], link);
+    }
   }
 });
 
@@ -76,6 +126,33 @@ test("the chat syntax formats what the toolbar writes", () => {
     "a\n```\n# b\n```": "<p>a</p><pre><code># b</code></pre>",
   })) {
     assert.equal(chatHtml(text).replaceAll("\n", ""), expected);
+  }
+});
+
+test("emphasis needs no spaces in a script that has none", () => {
+  for (const [text, expected] of Object.entries({
+    "これは**「重要」**です": "これは<strong>「重要」</strong>です",
+    "**「甲」**と**「乙」**": "<strong>「甲」</strong>と<strong>「乙」</strong>",
+    "**注意：**这是~~（旧）~~的": "<strong>注意：</strong>这是<del>（旧）</del>的",
+    "**API(v2)**를": "<strong>API(v2)</strong>를",
+    "𠮷**「野」**𠮷": "𠮷<strong>「野」</strong>𠮷",
+    "は**`a`**です": "は<strong><code>a</code></strong>です",
+  })) {
+    assert.equal(chatHtml(text), `<p>${expected}</p>`);
+    assert.equal(toHtml(text, []).html, `<p>${expected}</p>\n`);
+  }
+  assert.equal(toHtml("**重要**abc", []).html, "<p><strong>重要</strong>abc</p>\n");
+});
+
+test("the toolbar's italics need no spaces either, but a file's name keeps its underscores", () => {
+  for (const [text, expected] of Object.entries({
+    これは_斜体_です: "これは<em>斜体</em>です",
+    这是_a_和_b_字: "这是<em>a</em>和<em>b</em>字",
+    "は**_太字_**です": "は<strong><em>太字</em></strong>です",
+    "報告書_最終_版.xlsx": "報告書_最終_版.xlsx",
+    "売上_2026_合計 data_売上_明細": "売上_2026_合計 data_売上_明細",
+  })) {
+    assert.equal(chatHtml(text), `<p>${expected}</p>`);
   }
 });
 

@@ -1,7 +1,11 @@
 // Converts Markdown to HTML, which is not safe until Markdown.tsx has sanitized it.
 
 import { Marked, type MarkedExtension, type TokenizerAndRendererExtension } from "marked";
-import { chatTokenizer } from "./chatSyntax";
+import { chatHooks, chatTokenizer } from "./chatSyntax";
+import { candidatesIn, type Occurrence, type Reference, ReferenceFinder } from "./references";
+import { everyScript } from "./scriptSyntax";
+
+export { longestFirst, type Reference } from "./references";
 
 /** Crafted Markdown can take quadratic time to parse, so slowMarkup.ts parses longer text. */
 export const maxSyncLength = 16_000;
@@ -15,27 +19,10 @@ export interface Markup {
   found: Reference[];
 }
 
-/** Text with a special meaning, such as a mention. It counts only as a whole word outside code. */
-export interface Reference {
-  /** The text as written, such as "@Sam", "#general" or ":tada:". */
-  source: string;
-  /** The text to show instead. */
-  label?: string;
-  /** The public key of the user that it mentions. */
-  person?: string;
-  /** The ID of the channel that it links to. */
-  channel?: string;
-  /** The hash of the custom emoji's image to show instead. */
-  image?: string;
-  /** Shows the label as ordinary text. */
-  plain?: boolean;
-}
-
 const escapeHtml = (text: string) => text.replace(/[&<>"']/g, (char) => `&#${char.charCodeAt(0)};`);
 
-const escapeRegExp = (text: string) => text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
-
 const chat: MarkedExtension = {
+  hooks: chatHooks,
   tokenizer: chatTokenizer,
   renderer: {
     paragraph({ tokens }) {
@@ -86,8 +73,6 @@ export function codeBlock(code: string, language = ""): string {
   return `${fence}${language}\n${code}\n${fence}`;
 }
 
-export const longestFirst = (a: Reference, b: Reference) => b.source.length - a.source.length;
-
 /** Converts text, which stays unformatted if it exceeds maxLength. Where several references match, the first wins. */
 export function toHtml(
   text: string,
@@ -95,31 +80,26 @@ export function toHtml(
   syntax: Syntax = "markdown",
   maxLength = maxSyncLength,
 ): Markup {
-  const candidates = references.filter(({ source }) => text.includes(source));
-  const sources = candidates.map(({ source }) => escapeRegExp(source)).join("|") || "(?!)";
-  const word = `(?:${sources})(?![-_]?[\\p{L}\\p{N}])`;
-  const anywhere = new RegExp(`(?<![A-Za-z0-9])(${word})`, "u");
-  const atStart = new RegExp(`^${word}`, "u");
+  const candidates = candidatesIn(text, references);
+  const finder = new ReferenceFinder(candidates);
   const found: Reference[] = [];
 
-  const mark = (source: string) => {
-    const reference = candidates.find((candidate) => candidate.source === source) as Reference;
+  const mark = ({ reference, raw }: Occurrence) => {
     if (!found.includes(reference)) found.push(reference);
-    const label = escapeHtml(reference.label ?? source);
+    const label = escapeHtml(reference.label ?? raw);
     return reference.plain ? label : `<mark data-ref="${found.indexOf(reference)}">${label}</mark>`;
   };
   const extension: TokenizerAndRendererExtension = {
     name: "reference",
     level: "inline",
-    start: (source) => source.match(anywhere)?.index,
+    start: finder.next,
     tokenizer(source, tokens) {
-      const raw = source.match(atStart)?.[0];
-      if (!raw || this.lexer.state.inLink || /[A-Za-z0-9]/.test(tokens.at(-1)?.raw.at(-1) ?? "")) return;
-      return { type: "reference", raw };
+      const occurrence = !this.lexer.state.inLink && finder.at(source, tokens.at(-1)?.raw ?? "");
+      return occurrence ? { type: "reference", ...occurrence } : undefined;
     },
-    renderer: ({ raw }) => mark(raw),
+    renderer: ({ reference, raw }) => mark({ reference, raw }),
   };
-  const marked = new Marked({
+  const marked = new Marked(everyScript, {
     breaks: true,
     extensions: candidates.length > 0 ? [extension] : [],
     tokenizer: { html: () => undefined, tag: () => undefined }, // HTML is ordinary text
@@ -131,7 +111,9 @@ export function toHtml(
   if (syntax === "chat") marked.use(chat);
 
   const unformatted = (prose: string) => {
-    const parts = prose.split(anywhere).map((part, i) => (i % 2 ? mark(part) : escapeHtml(part)));
+    const parts = finder
+      .split(prose)
+      .map((part) => (typeof part === "string" ? escapeHtml(part) : mark(part)));
     return `<p class="unformatted">${parts.join("")}</p>`;
   };
   try {
@@ -146,7 +128,7 @@ export function toHtml(
 
 /** Returns the references that would be highlighted in text. */
 export function findReferences(text: string, references: Reference[], syntax?: Syntax): Reference[] {
-  if (!references.some(({ source }) => text.includes(source))) return [];
+  if (candidatesIn(text, references).length === 0) return [];
   if (text.length <= maxSyncLength) return toHtml(text, references, syntax).found;
   // Long text is mostly a pasted code block, whose names must notify nobody.
   const prose = splitAtFences(text).flatMap(({ lines, fence }) => (fence ? [""] : lines));

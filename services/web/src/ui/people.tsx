@@ -47,7 +47,7 @@ function PresenceDot({ pubkey }: { pubkey: string }) {
   return (isPresent || status !== "offline") && <span className="presence" role="img" aria-label="Online" />;
 }
 
-export const Name = ({ pubkey }: { pubkey: string }) => <bdi>{useProfile(pubkey).name}</bdi>;
+export const Name = ({ pubkey }: { pubkey: string }) => <bdi translate="no">{useProfile(pubkey).name}</bdi>;
 
 /** Marks a user who is someone's agent. Its tooltip names the owner. */
 export function AgentBadge({ pubkey, onClick }: { pubkey: string; onClick?(): void }) {

@@ -26,6 +26,7 @@ import { StatusMark } from "../ui/emoji";
 import { formatCount, humanize } from "../ui/format";
 import { NavBadge, NavItem, useCloseDrawer } from "../ui/layout";
 import { Avatar, Name } from "../ui/people";
+import { NavList } from "./NavList";
 import { noteActivity, useCollapsed, useCurrentChannelId, useSidebar } from "./sidebar";
 
 export function Navigation() {
@@ -37,7 +38,7 @@ export function Navigation() {
     open();
   };
   return (
-    <div className="nav-list">
+    <NavList>
       {starred.length > 0 && (
         <Section title="Starred">
           <ChannelList channels={starred} />
@@ -62,7 +63,7 @@ export function Navigation() {
       >
         <ChannelList channels={recent} whileUnread={older} />
       </Section>
-    </div>
+    </NavList>
   );
 }
 

@@ -77,7 +77,6 @@ export function Switcher() {
   };
   const move = (offset: number) => setSelectedId(options.at((selected + offset) % options.length)?.id ?? "");
   const handleKey = (event: KeyboardEvent) => {
-    if (event.nativeEvent.isComposing) return;
     if (event.key === "ArrowDown") move(1);
     else if (event.key === "ArrowUp") move(-1);
     else if (event.key === "Enter") choose(options[selected]);

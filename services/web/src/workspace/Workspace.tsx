@@ -2,6 +2,7 @@ import { Button, Text } from "@mantine/core";
 import { lazy, useEffect } from "react";
 import { Redirect, Route, Switch } from "wouter";
 import { confirmSignOut } from "../account/AccountMenu";
+import { BackupReminder } from "../account/BackupReminder";
 import { CompanyButton } from "../account/CompanySignIn";
 import { fillProfile, useSignInInfo } from "../account/company";
 import { OwnKey } from "../account/OwnKey";
@@ -109,6 +110,7 @@ function Screens({ channels }: { channels: Channel[] }) {
       <Alerts />
       <ConnectionNotice />
       <HuddleBar />
+      <BackupReminder />
       <Switch>
         <Route<{ id: string; thread?: string; message?: string }> path={channelRoute}>
           {({ id, thread, message }) => <ChannelView key={id} id={id} thread={thread} message={message} />}

@@ -1,11 +1,12 @@
 import { Group, Kbd, Stack, Text } from "@mantine/core";
-import { useHotkeys } from "@mantine/hooks";
+import { useWindowEvent } from "@mantine/hooks";
 import { modals } from "@mantine/modals";
 import { Fragment } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { type Channel, channelPath } from "../state/channels";
 import { unreadIn } from "../state/unread";
 import { openDialog } from "../ui/actions";
+import { shortcutOf } from "../ui/keys";
 import { Switcher } from "./Switcher";
 import { useCurrentChannelId, useSidebar } from "./sidebar";
 
@@ -72,16 +73,19 @@ export function useShortcuts() {
     const next = listed.at(Math.max(-1, at + offset) % listed.length);
     if (next) navigate(channelPath(next.id));
   };
-  useHotkeys(
-    [
-      ["mod+K", openSwitcher],
-      ["mod+shift+F", () => navigate("/search")],
-      ["mod+/", openShortcuts],
-      ["alt+ArrowUp", () => step(-1)],
-      ["alt+ArrowDown", () => step(1)],
-      ["alt+shift+ArrowUp", () => step(-1, true)],
-      ["alt+shift+ArrowDown", () => step(1, true)],
-    ],
-    [],
-  );
+  const actions: Record<string, () => void> = {
+    "Mod+K": openSwitcher,
+    "Mod+Shift+F": () => navigate("/search"),
+    "Mod+/": openShortcuts,
+    "Alt+ArrowUp": () => step(-1),
+    "Alt+ArrowDown": () => step(1),
+    "Alt+Shift+ArrowUp": () => step(-1, true),
+    "Alt+Shift+ArrowDown": () => step(1, true),
+  };
+  useWindowEvent("keydown", (event) => {
+    const action = actions[shortcutOf(event)];
+    if (!action || (event.target as HTMLElement).isContentEditable) return; // the workflow editor has its own
+    event.preventDefault();
+    action();
+  });
 }

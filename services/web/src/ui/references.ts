@@ -1,0 +1,88 @@
+// Finds mentions, channel links and emoji codes in prose.
+
+import { endsName, foldName, joinsSign, nameEnds } from "../state/words";
+
+/** Text with a special meaning, such as a mention. It counts only as a whole word outside code. */
+export interface Reference {
+  /** The text as written, such as "@Sam", "#general" or ":tada:". Case and width do not matter in a name. */
+  source: string;
+  /** The text to show instead. */
+  label?: string;
+  /** The public key of the user that it mentions. */
+  person?: string;
+  /** The ID of the channel that it links to. */
+  channel?: string;
+  /** The hash of the custom emoji's image to show instead. */
+  image?: string;
+  /** Shows the label as ordinary text. */
+  plain?: boolean;
+}
+
+/** A reference, and the text that stands for it. */
+export interface Occurrence {
+  reference: Reference;
+  raw: string;
+}
+
+export const longestFirst = (a: Reference, b: Reference) => b.source.length - a.source.length;
+
+/** Returns the references that can occur in text. It is a quick test that ignores word boundaries. */
+export function candidatesIn<T extends Reference>(text: string, references: T[]): T[] {
+  const folded = references.length > 0 ? foldName(text) : "";
+  return references.filter(({ source }) => folded.includes(foldName(source)));
+}
+
+const isName = ({ source }: Reference) => /^[@#]/.test(source);
+const escapeRegExp = (text: string) => text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
+const endsInWord = new RegExp(`${joinsSign}$`, "u");
+/** The number of UTF-16 code units before a reference that can join it to a word. */
+const contextLength = 16;
+/** Typed text can be this many times as long as a name, because accents can be encoded separately. */
+const maxExpansion = 3;
+
+/** Finds references in a text. Where several match, the first wins. */
+export class ReferenceFinder {
+  readonly #keys: string[];
+  readonly #start: RegExp;
+  readonly #maxLength: number;
+
+  constructor(private readonly references: Reference[]) {
+    const codes = references.filter((code) => !isName(code)).map(({ source }) => escapeRegExp(source));
+    this.#keys = references.map(({ source }) => foldName(source));
+    this.#start = new RegExp(["[@＠#＃](?<![A-Za-z0-9].)", ...codes].join("|"), "u");
+    this.#maxLength = maxExpansion * Math.max(0, ...this.#keys.map(({ length }) => length));
+  }
+
+  /** Returns the first index of text at which a reference can start. */
+  next = (text: string) => text.match(this.#start)?.index;
+
+  /** Returns the reference with which text starts, if the text before it allows one. */
+  at(text: string, before: string): Occurrence | undefined {
+    const head = text.slice(0, this.#maxLength);
+    const context = before.slice(-contextLength);
+    const folded = /^[@＠#＃]/.test(head) && !endsInWord.test(context) ? foldName(head) : "";
+    for (const [i, reference] of this.references.entries()) {
+      const { source } = reference;
+      if (!isName(reference)) {
+        const isWhole = head.startsWith(source) && !/[A-Za-z0-9]$/.test(context);
+        if (isWhole && endsName(text, source.length)) return { reference, raw: source };
+      } else if (folded.startsWith(this.#keys[i] as string)) {
+        const end = nameEnds(head).find((end) => foldName(head.slice(0, end)) === this.#keys[i]);
+        if (end) return { reference, raw: text.slice(0, end) };
+      }
+    }
+  }
+
+  /** Splits text without markup into references and the text between them. */
+  split(text: string): (string | Occurrence)[] {
+    const parts: (string | Occurrence)[] = [];
+    let done = 0;
+    for (const { index } of text.matchAll(new RegExp(this.#start, "gu"))) {
+      const found = index >= done && this.at(text.slice(index), text.slice(0, index));
+      if (!found) continue;
+      parts.push(text.slice(done, index), found);
+      done = index + found.raw.length;
+    }
+    return [...parts, text.slice(done)];
+  }
+}
