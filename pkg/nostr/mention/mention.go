@@ -1,8 +1,8 @@
 // Package mention finds the people whom a message names as @Name.
 //
-// A mention is @ or ＠ and a whole name, outside code and links. Case and width do not matter. In a script
-// without spaces, a name needs none around it, as in お疲れ様です@田中さん. The web app has the same rules, and the
-// tests of both read testdata/cases.json.
+// A mention is @ or ＠ and a whole name, outside code and links. Case and width do not matter. In a
+// script without spaces, a name needs none around it, as in お疲れ様です@田中さん. The web app follows
+// the same rules, and the tests of both read testdata/cases.json.
 package mention
 
 import (

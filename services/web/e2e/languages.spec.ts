@@ -24,16 +24,16 @@ const positionOf = (element: Locator, text: string) =>
   }, text);
 
 test("a Japanese conversation has mentions, links and emphasis", async ({ owner, newPage }) => {
-  await owner.publish(Kind.Profile, {}, JSON.stringify({ name: "山本" }));
+  await owner.publish(Kind.Metadata, {}, JSON.stringify({ name: "山本" }));
   await owner.publish(Kind.CreateChannel, { h: "dev", name: "開発" });
   const tanaka = await owner.addMember("田中");
   const hanako = await owner.addMember("佐藤花子");
-  for (const member of [tanaka, hanako]) await member.publish(Kind.JoinChannel, general);
-  await tanaka.publish(Kind.Message, typed, "手順は https://example.com/docs。確認してください");
-  await hanako.publish(Kind.Message, typed, "これは**「重要」**です。`--force`は_使わない_でください。");
+  for (const member of [tanaka, hanako]) await member.publish(Kind.JoinRequest, general);
+  await tanaka.publish(Kind.Chat, typed, "手順は https://example.com/docs。確認してください");
+  await hanako.publish(Kind.Chat, typed, "これは**「重要」**です。`--force`は_使わない_でください。");
   const page = await openAs(await newPage(), owner);
   const tagged = async (text: string) => {
-    const events = await owner.post<Event[]>("/query", [{ kinds: [Kind.Message] }]);
+    const events = await owner.post<Event[]>("/query", [{ kinds: [Kind.Chat] }]);
     return events.filter(({ content }) => content.includes(text)).flatMap((event) => tagValues(event, "p"));
   };
 
@@ -54,14 +54,14 @@ test("a Japanese conversation has mentions, links and emphasis", async ({ owner,
 });
 
 test("each line of an Arabic conversation has its own direction", async ({ owner, newPage }) => {
-  await owner.publish(Kind.Profile, {}, JSON.stringify({ name: "ليلى" }));
-  await owner.publish(Kind.EditChannel, { ...general, topic: "إصدار v2 يوم الخميس!" });
+  await owner.publish(Kind.Metadata, {}, JSON.stringify({ name: "ليلى" }));
+  await owner.publish(Kind.EditMetadata, { ...general, topic: "إصدار v2 يوم الخميس!" });
   const ahmad = await owner.addMember("أحمد");
-  await ahmad.publish(Kind.JoinChannel, general);
-  await ahmad.publish(Kind.Message, typed, "لا تستخدم `--force` هنا، انظر https://example.com/docs/، شكرا!");
-  const e = await ahmad.publish(Kind.Message, typed, "Status:");
-  await ahmad.publish(Kind.Edit, { ...typed, e }, "Status:\nاكتمل النشر!");
-  await ahmad.publish(Kind.Message, typed, "- مراجعة **الكود**\n- تحديث الوثائق\n\n> هل انتهينا؟");
+  await ahmad.publish(Kind.JoinRequest, general);
+  await ahmad.publish(Kind.Chat, typed, "لا تستخدم `--force` هنا، انظر https://example.com/docs/، شكرا!");
+  const e = await ahmad.publish(Kind.Chat, typed, "Status:");
+  await ahmad.publish(Kind.MessageEdit, { ...typed, e }, "Status:\nاكتمل النشر!");
+  await ahmad.publish(Kind.Chat, typed, "- مراجعة **الكود**\n- تحديث الوثائق\n\n> هل انتهينا؟");
   const page = await openAs(await newPage(), owner);
   await say(page, "@أحمد، شكرا لك!");
   await expect(message(page, "شكرا لك").locator("mark")).toHaveText("@أحمد");
@@ -128,9 +128,9 @@ async function translate(page: Page) {
 
 test("a translated page keeps working, and its text keeps changing", async ({ owner, newPage }) => {
   const sam = await owner.addMember("Sam");
-  await sam.publish(Kind.JoinChannel, general);
-  const e = await sam.publish(Kind.Message, { ...general, steps: ["done", "4"] }, "Run `make test` first");
-  const reply = () => sam.publish(Kind.Message, { ...general, e: [e, "", "reply"] }, "a reply");
+  await sam.publish(Kind.JoinRequest, general);
+  const e = await sam.publish(Kind.Chat, { ...general, steps: ["done", "4"] }, "Run `make test` first");
+  const reply = () => sam.publish(Kind.Chat, { ...general, e: [e, "", "reply"] }, "a reply");
   await reply();
   await sam.publish(Kind.Reaction, { ...general, e }, "👍");
   const page = await openAs(await newPage(), owner);

@@ -18,7 +18,7 @@ test("the list follows new messages until the reader scrolls", async ({ owner, n
   const page = await openAs(await newPage(), owner);
   await expect(page.getByText("No messages yet")).toBeVisible();
   let count = 0;
-  const post = () => authors[++count % authors.length]?.publish(Kind.Message, general, note(count));
+  const post = () => authors[++count % authors.length]?.publish(Kind.Chat, general, note(count));
   const newest = () => message(page, `note ${count}.`);
   while (count < maxRows - 10) await post();
   while (count < maxRows + 10) {
@@ -37,7 +37,7 @@ test("the list follows new messages until the reader scrolls", async ({ owner, n
 
 test("a channel opens where it was left", async ({ owner, newPage }) => {
   await owner.publish(Kind.CreateChannel, { h: "sales", name: "sales" });
-  for (let n = 1; n <= 40; n++) await owner.publish(Kind.Message, general, note(n));
+  for (let n = 1; n <= 40; n++) await owner.publish(Kind.Chat, general, note(n));
   const page = await openAs(await newPage(), owner);
   const visitSales = async () => {
     await link(page, "sales").click();
@@ -63,7 +63,7 @@ test("a channel opens where it was left", async ({ owner, newPage }) => {
 });
 
 test("typing after clicking a message reaches the message box", async ({ owner, newPage }) => {
-  await owner.publish(Kind.Message, general, "Lunch?");
+  await owner.publish(Kind.Chat, general, "Lunch?");
   const page = await openAs(await newPage(), owner);
   await message(page, "Lunch?").locator(".markdown").click();
   await page.keyboard.type("Yes, at 12");
@@ -76,25 +76,21 @@ test("the sidebar points to an unread conversation that is out of view", async (
   const sam = await owner.addMember("Sam");
   const page = await openAs(await newPage(), owner);
   const sidebar = page.getByRole("navigation");
-  await sam.publish(Kind.Message, { h: "team-45" }, "news");
+  await sam.publish(Kind.Chat, { h: "team-45" }, "news");
   await expect(button(sidebar, "Unread below")).toBeVisible();
 
   const opened = await sam.post<{ message: string }>(
     "/events",
     sam.sign(Kind.OpenConversation, [["p", owner.pubkey]]),
   );
-  await sam.publish(
-    Kind.Message,
-    { h: JSON.parse(opened.message.replace("response:", "")).channel_id },
-    "psst",
-  );
+  await sam.publish(Kind.Chat, { h: JSON.parse(opened.message.replace("response:", "")).channel_id }, "psst");
   await expect(button(sidebar, "New for you below")).toBeVisible();
   await check(page, "unread-below", "No messages yet");
   await button(sidebar, "New for you below").click();
   await expect(link(sidebar, "Sam")).toBeInViewport();
   await expect(sidebar.getByRole("button", { name: "below" })).toBeHidden();
 
-  await sam.publish(Kind.Message, { h: "team-10" }, "news");
+  await sam.publish(Kind.Chat, { h: "team-10" }, "news");
   await button(sidebar, "Unread above").click();
   await expect(link(sidebar, "team-10")).toBeInViewport();
 });

@@ -73,7 +73,7 @@ test("the focus stays where the keyboard is needed", async ({ owner, newPage }) 
 test("Back closes what is open, and otherwise goes back", async ({ owner, newPage }) => {
   await owner.publish(Kind.CreateChannel, { h: "sales", name: "sales" });
   const file = await owner.upload("notes.txt", "Minutes");
-  await owner.publish(Kind.Message, { h: "sales", imeta: file }, "See this");
+  await owner.publish(Kind.Chat, { h: "sales", imeta: file }, "See this");
   const page = await openAs(await newPage(phone), owner);
   const dialog = page.getByRole("dialog");
   const title = page.getByRole("heading", { level: 1 });
@@ -100,7 +100,7 @@ test("Back closes what is open, and otherwise goes back", async ({ owner, newPag
 test("a tap on a message in the inbox opens it", async ({ owner, newPage }) => {
   const sam = await owner.addMember("Sam");
   await owner.publish(Kind.CreateChannel, { h: "sales", name: "sales" });
-  await sam.publish(Kind.Message, { h: "sales", p: owner.pubkey }, "Can you look?");
+  await sam.publish(Kind.Chat, { h: "sales", p: owner.pubkey }, "Can you look?");
   const page = await openAs(await newPage(phone), owner);
   await openDrawer(page);
   await link(page, "Inbox").tap();

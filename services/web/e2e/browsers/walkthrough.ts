@@ -41,7 +41,7 @@ const composer = "//textarea[starts-with(@aria-label, 'Message')]";
 const button = (label: string) => `//button[normalize-space() = '${label}' or @aria-label = '${label}']`;
 
 async function walk(browser: Browser, owner: Client) {
-  await owner.publish(Kind.Profile, {}, JSON.stringify({ name: "田中" }));
+  await owner.publish(Kind.Metadata, {}, JSON.stringify({ name: "田中" }));
   await owner.publish(Kind.CreateChannel, { ...general, name: "general" });
   await owner.patch("/api/settings", { default_channels: ["general"] });
   const invite = new URL((await owner.post<{ url: string }>("/api/invites", {})).url);
@@ -53,7 +53,7 @@ async function walk(browser: Browser, owner: Client) {
     return expect.poll(() => browser.evaluate(count), xpath).toBeGreaterThan(0);
   };
   const stored = async (text: string) => {
-    const events = await owner.post<Event[]>("/query", [{ kinds: [Kind.Message] }]);
+    const events = await owner.post<Event[]>("/query", [{ kinds: [Kind.Chat] }]);
     return events.filter(({ content }) => content.includes(text));
   };
   const seeMention = (text: string) =>
@@ -108,7 +108,7 @@ async function walk(browser: Browser, owner: Client) {
     await see("//*[@role = 'status'][contains(., 'Reconnecting')]");
     await browser.type(composer, "@田中さん from the tunnel\n");
     await see("//article[contains(., 'from the tunnel')]");
-    await owner.publish(Kind.Message, general, "while you were away");
+    await owner.publish(Kind.Chat, general, "while you were away");
     expect(await stored("tunnel")).toEqual([]);
     network.setOnline(true);
     await see("//article[contains(., 'while you were away')]");
