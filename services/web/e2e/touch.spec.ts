@@ -45,7 +45,7 @@ test("a key without a backup is kept, and its owner is reminded", async ({ owner
     const app = await newPage(phone);
     await app.addInitScript("navigator.standalone = true");
     await app.goto(owner.origin);
-    await check(app, "installed", "does not share your browser's account");
+    await check(app, "installed", "bring your account along");
     await button(app, "Sign in with your key").tap();
     await app.getByLabel("Secret key or bunker URL").fill(key);
     await submitDialog(app, "Sign in");

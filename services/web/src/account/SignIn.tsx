@@ -67,7 +67,7 @@ function NewAccount({ invited, onCreate }: { invited: boolean; onCreate(name: st
   if (!data && !error) return <Loading />;
   const escrow = data?.escrow;
   const offersKey = !escrow || !data.required;
-  // Someone who has installed the app almost always has an account, in the browser's separate storage.
+  // Someone who has installed the app almost always has an account. Safari gives the app separate storage.
   const isReturning = !escrow && isInstalled();
   return (
     <>
@@ -103,8 +103,8 @@ function SignInAgain() {
   return (
     <>
       <Text>
-        The installed app does not share your browser's account. Open this workspace in the browser, choose{" "}
-        <b>Back up key</b> in the account menu, and copy the key.
+        If you already use this workspace in a browser, bring your account along. Choose <b>Back up key</b> in
+        the account menu there, and copy the key.
       </Text>
       <Button leftSection={<KeyRound />} onClick={openCredentials}>
         Sign in with your key

@@ -115,7 +115,7 @@ function render({ html, found }: Markup, onPerson: (pubkey: string) => void, slo
   // An element with a direction of its own does not affect the direction of its line.
   for (const code of fragment.querySelectorAll("code")) Object.assign(code, { dir: "ltr", translate: false });
   for (const link of fragment.querySelectorAll("a")) {
-    if (link.href.includes(link.textContent)) link.dir = "ltr";
+    if (/^(?:https?:\/\/|www\.)/i.test(link.textContent)) link.dir = "ltr";
     if (isPermalink(link.href)) {
       if (link.textContent === link.href) link.textContent = "linked message";
       continue;
