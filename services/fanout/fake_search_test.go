@@ -28,7 +28,6 @@ type fakeSearch struct {
 	epoch     int64
 	gate      chan struct{} // if non-nil, checks block until it is closed
 	logGate   chan struct{} // if non-nil, a log read returns only after it is closed
-	earlier   bool          // behave as a replica that does not know channel checks
 	blocked   int           // number of checks that reached the gate
 }
 
@@ -162,9 +161,6 @@ func (s *fakeSearch) CheckAccess(
 		allowed, until := s.permission(in.GetChannel(), nostr.PubKey(k), in.GetMinTime())
 		out.Allowed, out.ValidUntil = append(out.Allowed, allowed), append(out.ValidUntil, until)
 		out.Moderator = append(out.Moderator, s.mods[nostr.PubKey(k)])
-	}
-	if s.earlier {
-		return out, nil
 	}
 	for _, check := range in.GetChannelChecks() {
 		allowed, until := s.permission(check.GetChannel(), nostr.PubKey(in.GetPubkeys()[check.GetKey()]), in.GetMinTime())

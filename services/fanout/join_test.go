@@ -87,19 +87,6 @@ func TestJoin_ChecksAllChannelsOfAMovedSubscriptionInTheBackground(t *testing.T)
 	g.requireDelivery(events[2], 2)
 }
 
-func TestJoin_ChecksLaterIfSearchIgnoresChannels(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t)
-	c.search.earlier = true
-	c.search.revoke("hive", bob)
-	g := c.followBusy()
-	g.send(subscribe(2, "hive", chats, asKeys(bob)))
-	g.requireAttached(2)
-	e := c.event("hive")
-	c.publish(e)
-	g.requireDelivery(e, 1)
-}
-
 func TestJoin_SkipsSubscriptionThatEndedDuringItsCheck(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)

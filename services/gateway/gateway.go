@@ -158,7 +158,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		live:   live.New(cfg.live(deps.Replicas), deps.Fanout, log, m),
 
 		revocations: authz.NewRevocationLog(),
-		replays:     replay.NewGuard(id, deps.Gateways, deps.Replicas, log),
+		replays:     replay.NewGuard(id, deps.Gateways, log),
 	}
 	if deps.Audit != nil {
 		s.accessLog = accesslog.New(auditv1.NewAuditServiceClient(deps.Audit), log)

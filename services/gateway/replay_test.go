@@ -1,7 +1,6 @@
 package gateway_test
 
 import (
-	"context"
 	"encoding/binary"
 	"encoding/json"
 	"log/slog"
@@ -16,7 +15,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/auth"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -209,7 +207,7 @@ func claimNumber(t *testing.T, g *replay.Guard, community tenant.ID, n uint64) (
 
 func TestReplay_FullCommunityAloneUsesPostgres(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := replay.NewGuard("G", nil, nil, slog.New(slog.DiscardHandler))
+		g := replay.NewGuard("G", nil, slog.New(slog.DiscardHandler))
 		remembered := 0
 		for n := range uint64(300_000) {
 			if sufficient, _ := claimNumber(t, g, 1, n); sufficient {
@@ -222,35 +220,5 @@ func TestReplay_FullCommunityAloneUsesPostgres(t *testing.T) {
 		sufficient, err := claimNumber(t, g, 2, 0)
 		require.NoError(t, err)
 		require.True(t, sufficient)
-	})
-}
-
-func TestReplay_UsesPostgresBesideOlderGateway(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		var running sync.WaitGroup
-		defer running.Wait()
-		defer cancel()
-		log := slog.New(slog.DiscardHandler)
-		b := &gatewaytest.Bus{}
-		leaving := make(chan struct{})
-		peers := replicas.NewSet("gateway", b, nil, log)
-		g := replay.NewGuard("G", b, peers, log)
-		running.Go(func() { _ = peers.Run(ctx, func() {}) })
-		running.Go(func() { _ = replicas.NewSet("gateway", b, leaving, log).Run(ctx, func() {}) })
-		running.Go(func() { g.Run(ctx) })
-		var n uint64
-		sufficientAfter := func(d time.Duration) bool {
-			elapse(d)
-			n++
-			sufficient, err := claimNumber(t, g, 1, n)
-			require.NoError(t, err)
-			return sufficient
-		}
-		require.False(t, sufficientAfter(0))
-		require.False(t, sufficientAfter(5*time.Minute))
-		close(leaving)
-		require.False(t, sufficientAfter(auth.HTTPWindow))
-		require.True(t, sufficientAfter(10*time.Second))
 	})
 }

@@ -68,7 +68,6 @@ func (s *Service) jobs() []lifecycle.Job {
 			Step: lifecycle.WhileFull(reminderPage, s.olderThan(0, s.publishReminders)),
 		},
 		{Name: "agent-turns", Interval: 5 * time.Second, Wake: s.agents.Due.Fired, Step: s.agents.Work},
-		{Name: "agent-records", Interval: 24 * time.Hour, Step: lifecycle.WhileFull(channelPage, s.agents.NarrowRecords)},
 		{Name: "agent-claims", Local: true, Interval: time.Second, Step: lifecycle.Once(s.agents.WakeClaims)},
 		{Name: "attestations", Interval: time.Second, Step: lifecycle.WhileFull(rowPage, s.members.ExpireAttestations)},
 		{

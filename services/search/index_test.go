@@ -235,17 +235,6 @@ func TestIndex_FollowsEditsAndDeletions(t *testing.T) {
 	}
 }
 
-// The consumer does not run, as if the previous release had passed these events.
-func TestIndex_IndexesTheBacklog(t *testing.T) {
-	t.Parallel()
-	x, db := newIndex(t)
-	canvas := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindCanvas), nostrtest.Content("plan"))
-	diff := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindMessageDiff), nostrtest.Content("+fix"))
-	db.Insert(t, db.Community(t, "open"), canvas, diff, chat(t, 1, "bees"))
-	drain(t, x)
-	require.ElementsMatch(t, []nostr.ID{canvas.ID, diff.ID}, documents(t, pgtest.New(t)))
-}
-
 // insertOrphans gives each community more than a page of documents that have no events.
 const insertOrphans = `
 INSERT INTO search.documents (community_id, seq, author, ord, kind, words)

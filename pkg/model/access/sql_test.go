@@ -135,7 +135,7 @@ var keyProbes = []probe{
 		role := c.channelRoles[pair{h, user}]
 		return role != "" && role != "guest" && c.user(user).Admitted(c.settings()) && c.timedOutUntil(user) == 0
 	}),
-	{ // A channel that has not widened keeps the fingerprint that version 0.4.0 gave it.
+	{ // A channel that has not widened keeps the fingerprint that its grants name.
 		name: "Fingerprint", fragment: access.Fingerprint("ch"),
 		query: forUsers(allChannels, `({} = left(encode(sha256(convert_to(ch.h, 'UTF8') || timestamptz_send(ch.created_at)),
 			'hex'), 32)) = (ch.widened_at IS NULL)`),

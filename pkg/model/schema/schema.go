@@ -1,7 +1,7 @@
 // Package schema holds Apiary's Postgres schema, which postgres.Migrate applies (ADR 150). It has
 // three parts, in this order:
 //
-//   - baseline/ has the tables of release 0.3.0, in one file per schema. Edit only its comments.
+//   - baseline/ has the tables of release 0.5.0, in one file per schema. Edit only its comments.
 //   - migrations/ has the later changes to tables. Never edit a released migration; add a new one.
 //     There are no Down sections, because the way back is a backup.
 //   - definitions/ has the current text of each function, view and trigger. Edit it in place.
@@ -26,17 +26,21 @@ import (
 	"strings"
 )
 
-// BaselineVersion is the schema version of release 0.3.0. Older databases and backups are refused.
-const BaselineVersion = 194
+const (
+	// BaselineVersion is the schema version of BaselineRelease. Older databases and backups are refused.
+	BaselineVersion = 243
+	// BaselineRelease names, for error messages, the release through which older data must be upgraded.
+	BaselineRelease = "Apiary 0.5.0 (commit fe519dc1)"
+)
 
 //go:embed baseline definitions migrations
 var files embed.FS
 
-// Unrepaired is a query for the data of BaselineVersion that release 0.3.0 was still converting in the
-// background. postgres.CheckRepaired runs it.
+// Unconverted is a query for the data of BaselineVersion that BaselineRelease was still converting in
+// the background. postgres.CheckConverted runs it.
 //
-//go:embed unrepaired.sql
-var Unrepaired string
+//go:embed unconverted.sql
+var Unconverted string
 
 // must unwraps a result that depends only on the embedded files, and so cannot fail once it has been tested.
 func must[T any](value T, err error) T {

@@ -4,12 +4,14 @@ import (
 	"flag"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -17,11 +19,8 @@ import (
 
 var release = flag.Bool("release", false, "record the current schema as that of the latest release")
 
-// These files have a new database of the oldest release that can be upgraded, and of the latest release.
-const (
-	baselineFile = "testdata/baseline.sql"
-	releasedFile = "testdata/released.sql"
-)
+// releasedFile is a dump of a new database of the latest release.
+const releasedFile = "testdata/released.sql"
 
 const releasedHead = `-- A new database of the latest release, from pg_dump. Do not edit.
 -- To replace it at a release, see .github/CONTRIBUTING.md.
@@ -38,11 +37,9 @@ func TestUpgrade_GivesTheSchemaOfANewDatabase(t *testing.T) {
 	// Loading a dump removes some parentheses, so both sides must have been through one.
 	normalize := func(url string) string { return dump(t, load(t, dump(t, url, "--schema-only")), "--schema-only") }
 	want := normalize(pgtest.URL(t))
-	for _, file := range []string{baselineFile, releasedFile} {
-		upgraded := recordedDatabase(t, file)
-		require.NoError(t, postgres.Migrate(t.Context(), upgraded), file)
-		require.Equal(t, want, normalize(upgraded), file)
-	}
+	upgraded := releasedDatabase(t)
+	require.NoError(t, postgres.Migrate(t.Context(), upgraded))
+	require.Equal(t, want, normalize(upgraded))
 }
 
 // recordRelease rewrites releasedFile. A dump loads into later major versions, but not always into earlier ones,
@@ -56,49 +53,93 @@ func recordRelease(t *testing.T) {
 	require.NoError(t, os.WriteFile(releasedFile, []byte(releasedHead+dump(t, pgtest.URL(t), "--inserts")), 0o644))
 }
 
-func TestUpgrade_WaitsForTheRepairsOfTheBaseline(t *testing.T) {
+// usedRelay adds a community whose data 0.5.0 has converted. Search has read the first two events. Both
+// canvases are still in its backlog, as they are for a moment on a busy relay.
+const usedRelay = `
+INSERT INTO ingest.communities (name, declared) VALUES ('Old', '{name}');
+INSERT INTO ingest.community_hosts VALUES ('old.example', 1);
+INSERT INTO ingest.channels (community_id, h, created_by, widened_at) VALUES (1, 'hall', sha256('ann'), now());
+INSERT INTO ingest.people (community_id, pubkey, name, appointed) VALUES (1, sha256('ann'), 'Ann', true);
+INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, kind, size, in_thread,
+    imported, id, pubkey, body)
+VALUES (1, 1, 1, 0, 0, now(), 44201, 0, false, false, 'record', sha256('relay'),
+        convert_to('{"content":"{\"title\":\"grep ,\\\"output\\\":\\\" log\"}"}', 'UTF8')),
+    (1, 2, 2, 0, 0, now(), 40100, 0, false, false, 'indexed', sha256('ann'), '{}'),
+    (1, 3, 3, 0, 0, now(), 40100, 0, false, false, 'new', sha256('ann'), '{}');
+UPDATE commitlog.cursors SET seq = 2 WHERE consumer = 'search';
+INSERT INTO search.documents (community_id, ord, seq, kind, author, words) VALUES (1, 2, 2, 40100, 0, 'plan');
+SET session_replication_role = replica; -- the run needs no workflow
+INSERT INTO workflow.runs (id, community_id, definition, version, trigger)
+VALUES (gen_random_uuid(), 1, gen_random_uuid(), '', '{"text":"\u0000","inputs":{"a":"","posted_for":"x"}}');
+RESET session_replication_role`
+
+func TestUpgrade_KeepsTheData(t *testing.T) {
 	t.Parallel()
-	url := pgtest.URL(t)
+	url := releasedDatabase(t)
+	conn := connect(t, url)
+	_, err := conn.Exec(t.Context(), usedRelay)
+	require.NoError(t, err)
+	// These statements name each table's columns, so they read the same after the upgrade has added more.
+	queries := collect(t, conn, pgx.RowTo[string], `
+SELECT format('SELECT ROW(%s)::text FROM %I.%I ORDER BY 1', string_agg(quote_ident(column_name), ', '),
+    table_schema, table_name)
+FROM information_schema.columns
+WHERE table_schema || '.' || table_name IN ('ingest.communities', 'ingest.community_hosts', 'ingest.channels',
+    'ingest.people', 'ingest.events', 'commitlog.heads', 'search.documents', 'workflow.runs')
+GROUP BY table_schema, table_name`)
+	before := map[string][]string{}
+	for _, query := range queries {
+		before[query] = collect(t, conn, pgx.RowTo[string], query)
+		require.NotEmpty(t, before[query], query)
+	}
+
+	require.NoError(t, postgres.Migrate(t.Context(), url))
+	require.NoError(t, postgres.CheckSchema(t.Context(), conn))
+	for query, want := range before {
+		require.Equal(t, want, collect(t, conn, pgx.RowTo[string], query), query)
+	}
+}
+
+func TestUpgrade_LeavesOlderDataUntouched(t *testing.T) {
+	t.Parallel()
+	url := releasedDatabase(t)
 	conn := connect(t, url)
 	run := func(sql string) {
 		_, err := conn.Exec(t.Context(), sql)
 		require.NoError(t, err, sql)
 	}
-	run(`
-INSERT INTO ingest.communities (archived_at) VALUES (now());
-INSERT INTO ingest.community_hosts VALUES ('old.example', 1);
-INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, kind, size, in_thread,
-    imported, id, pubkey, tag_keys, body)
-VALUES (1, 1, 1, 0, 0, now(), 0, 0, false, false, 'profile', sha256('ann'), NULL, '{}'),
-    (1, 2, 2, 0, 0, now(), 30617, 0, false, false, 'repository', sha256('ann'),
-        ARRAY[ingest.index_key(1, '$', 'hall')], '{"tags":[["buzz-channel","hall"]]}'),
-    (1, 3, 3, 0, 0, now(), 30617, 0, false, false, 'untagged', sha256('ann'), NULL, '{"tags":[]}');
-INSERT INTO ingest.addresses VALUES (1, 0, sha256('ann'), '', 0, 'profile');
-INSERT INTO ingest.people (community_id, pubkey, name) VALUES (1, sha256('ann'), 'Ann'), (1, sha256('new'), 'Bob');
-INSERT INTO ingest.archived_identities (community_id, pubkey, replaced_by) VALUES (1, sha256('lost'), sha256('new'));
-INSERT INTO ingest.names VALUES (1, sha256('ann'), false, 'Ann'), (1, sha256('ann'), true, 'Ann')`)
-	require.NoError(t, postgres.CheckRepaired(t.Context(), conn, nil))
-	for _, unrepair := range []string{
-		`DELETE FROM ingest.names WHERE from_provider`,
-		`DELETE FROM ingest.names WHERE NOT from_provider`,
-		`UPDATE ingest.events SET tag_keys = NULL`,
+	requireRefused := func(want error) {
+		before := dump(t, url, "--inserts")
+		err := postgres.Migrate(t.Context(), url)
+		require.ErrorIs(t, err, want)
+		require.ErrorContains(t, err, "commit fe519dc1")
+		require.Equal(t, before, dump(t, url, "--inserts"))
+	}
+	run(usedRelay)
+	const unindexed = `DELETE FROM search.documents`
+	for _, unconvert := range []string{
+		unindexed,
+		`UPDATE ingest.events SET body = convert_to('{\"title\":\"ls\",\"output\":\"x\"}', 'UTF8') WHERE seq = 1`,
+		`UPDATE workflow.runs SET trigger = '{"text":"\u0000","posted_for":"ab"}'`,
 	} {
-		run("BEGIN; " + unrepair)
-		require.ErrorIs(t, postgres.CheckRepaired(t.Context(), conn, nil), postgres.ErrUnrepaired, unrepair)
+		run("BEGIN; " + unconvert)
+		err := postgres.CheckConverted(t.Context(), conn, nil)
+		require.ErrorIs(t, err, postgres.ErrUnconverted, unconvert)
+		require.ErrorContains(t, err, "in old.example;")
 		run("ROLLBACK")
 	}
 
-	run(`DELETE FROM ingest.names; DELETE FROM public.apiary_migrations WHERE version_id > 194`)
-	err := postgres.Migrate(t.Context(), url)
-	require.ErrorIs(t, err, postgres.ErrUnrepaired)
-	require.ErrorContains(t, err, "in old.example; run Apiary 0.3.0")
+	run(unindexed)
+	requireRefused(postgres.ErrUnconverted)
+	run(`DELETE FROM public.apiary_migrations WHERE version_id >= ` + strconv.Itoa(schema.BaselineVersion))
+	requireRefused(postgres.ErrSchemaTooOld)
 }
 
-// recordedDatabase returns the URL of a database with the contents of baselineFile or releasedFile.
-func recordedDatabase(t *testing.T, file string) string {
+// releasedDatabase returns the URL of a database with the contents of releasedFile.
+func releasedDatabase(t *testing.T) string {
 	t.Helper()
 	pgtest.URL(t) // creates the roles
-	script, err := os.ReadFile(file)
+	script, err := os.ReadFile(releasedFile)
 	require.NoError(t, err)
 	return load(t, string(script))
 }

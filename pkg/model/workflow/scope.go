@@ -39,9 +39,6 @@ type Trigger struct {
 	AgentReply string `json:"agent_reply,omitempty"`
 	// Origin says who caused the trigger. It is empty for a schedule, and for a request that no workflow sent.
 	Origin origin.Origin `json:"origin,omitempty"`
-	// PostedFor stands in for Origin in the runs that version 0.2 started. It is the owner of the workflow, or the
-	// creator of the incoming webhook, that posted the triggering message.
-	PostedFor string `json:"posted_for,omitempty"`
 	// Depth is the number of workflow runs in the chain that led to this trigger.
 	Depth int `json:"depth,omitempty"`
 	// Chain is shared by all runs that one original trigger causes. It is nil if the run starts
@@ -51,7 +48,7 @@ type Trigger struct {
 
 // Initiators returns the hex keys of everyone in the chain that caused the trigger. It is never nil.
 func (t *Trigger) Initiators() []string {
-	keys := []string{t.Author, t.PostedFor}
+	keys := []string{t.Author}
 	for _, key := range t.Origin.Parties() {
 		keys = append(keys, key.String())
 	}

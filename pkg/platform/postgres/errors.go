@@ -21,7 +21,6 @@ const (
 	codeLockNotAvailable    = "55P03"
 	codeQueryCanceled       = "57014"
 	codePrivilege           = "42501"
-	codeUndefinedFunction   = "42883"
 	codeReadOnly            = "25006"
 	codeDiskFull            = "53100"
 	codeIOError             = "58030"

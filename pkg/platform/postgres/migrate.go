@@ -22,10 +22,10 @@ var (
 	// ErrSchemaBehind means that the database needs migrations.
 	ErrSchemaBehind = errors.New("the database schema is out of date; run `apiary migrate up`")
 	// ErrSchemaTooOld means that the database is older than schema.BaselineVersion.
-	ErrSchemaTooOld = errors.New("the database is from before Apiary 0.3.0, and was not changed; upgrade to 0.3.0 " +
-		`first: run its "apiary migrate up", or its "apiary serve" for a data directory`)
-	// ErrUnrepaired means that release 0.3.0 was stopped before it had converted all older data.
-	ErrUnrepaired = errors.New("names or repositories from Apiary 0.1.0 have not been converted yet")
+	ErrSchemaTooOld = errors.New("the database is from before " + schema.BaselineRelease + ", and was not changed; " +
+		`upgrade to that version first: run its "apiary migrate up", or its "apiary serve" for a data directory`)
+	// ErrUnconverted means that schema.BaselineRelease was stopped before it had converted all older data.
+	ErrUnconverted = errors.New("data of an earlier version has not been converted yet")
 	// ErrSchemaTooNew means that a later release changed the database in a way that this program cannot
 	// handle.
 	ErrSchemaTooNew = errors.New("the database was upgraded by a newer release of Apiary")
@@ -47,7 +47,7 @@ const (
 // Migrate applies all pending migrations, and then the definitions that have changed. Concurrent calls
 // are serialized. The user in url must own the database and be able to create any missing roles. It
 // changes nothing in a newer database, or if it returns ErrSchemaTooOld, ErrSchemaTooNew or
-// ErrUnrepaired.
+// ErrUnconverted.
 func Migrate(ctx context.Context, url string) error {
 	return withProvider(ctx, url, func(p *goose.Provider, version int64) error {
 		// A newer database may have skipped this version, and goose would report it as missing.
@@ -55,7 +55,7 @@ func Migrate(ctx context.Context, url string) error {
 			return nil
 		}
 		if version == schema.BaselineVersion {
-			if err := checkAllRepaired(ctx, url); err != nil {
+			if err := checkAllConverted(ctx, url); err != nil {
 				return err
 			}
 		}
@@ -77,26 +77,26 @@ func Migrate(ctx context.Context, url string) error {
 	})
 }
 
-func checkAllRepaired(ctx context.Context, url string) error {
+func checkAllConverted(ctx context.Context, url string) error {
 	conn, err := Session{Name: "apiary-migrate", Unlimited: true}.Connect(ctx, url)
 	if err != nil {
 		return err
 	}
-	return errors.Join(CheckRepaired(ctx, conn, nil), conn.Close(ctx))
+	return errors.Join(CheckConverted(ctx, conn, nil), conn.Close(ctx))
 }
 
-// CheckRepaired returns ErrUnrepaired if data of schema.BaselineVersion still needs the background jobs
-// of release 0.3.0, which later releases lack. It checks one community, or all if community is nil.
-func CheckRepaired(ctx context.Context, q Querier, community *tenant.ID) error {
+// CheckConverted returns ErrUnconverted if data of schema.BaselineVersion still needs the background jobs
+// of schema.BaselineRelease, which later releases lack. It checks one community, or all if community is nil.
+func CheckConverted(ctx context.Context, q Querier, community *tenant.ID) error {
 	var hosts *string
-	if err := q.QueryRow(ctx, schema.Unrepaired, community).Scan(&hosts); err != nil {
+	if err := q.QueryRow(ctx, schema.Unconverted, community).Scan(&hosts); err != nil {
 		return fmt.Errorf("look for unconverted data: %w", err)
 	}
 	if hosts == nil {
 		return nil
 	}
-	return fmt.Errorf("%w in %s; run Apiary 0.3.0 on this data for up to an hour, with those communities "+
-		"unarchived, and then upgrade", ErrUnrepaired, *hosts)
+	return fmt.Errorf("%w in %s; start %s on this data with those communities unarchived, give it an hour, "+
+		"cancel any workflow run that 0.2.0 started, and then upgrade", ErrUnconverted, *hosts, schema.BaselineRelease)
 }
 
 // upOneByOne sets up the session again for each migration, because RESET in an earlier migration
@@ -217,15 +217,12 @@ func SchemaVersion(ctx context.Context, q Querier) (version int64, err error) {
 }
 
 // checkOldestVersion returns ErrSchemaTooNew if the schema requires a program with later migrations
-// than this program has. A schema that records no requirement accepts every program.
+// than this program knows.
 func checkOldestVersion(ctx context.Context, q Querier) error {
 	var need int64
 	var release string
 	err := q.QueryRow(ctx, `SELECT migration, release FROM public.apiary_oldest_version()`, pgx.QueryExecModeExec).
 		Scan(&need, &release)
-	if code(err) == codeUndefinedFunction {
-		return nil
-	}
 	if err != nil {
 		return fmt.Errorf("read the oldest version that the schema supports: %w", err)
 	}

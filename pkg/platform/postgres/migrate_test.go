@@ -203,7 +203,7 @@ CREATE TABLE ingest.communities AS SELECT 'example' AS name`)
 
 			err = postgres.Migrate(t.Context(), db)
 			require.ErrorIs(t, err, postgres.ErrSchemaTooOld)
-			require.ErrorContains(t, err, "upgrade to 0.3.0 first")
+			require.ErrorContains(t, err, "commit fe519dc1")
 			require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaTooOld)
 			_, err = postgres.Migrations(t.Context(), db)
 			require.ErrorIs(t, err, postgres.ErrSchemaTooOld)

@@ -74,6 +74,10 @@ CREATE TABLE ingest.communities (
     default_channels       text[]      NOT NULL DEFAULT '{}',
     token_days             integer     NOT NULL DEFAULT 365,
     allow_lone_transfer    boolean     NOT NULL DEFAULT false,
+    -- What the operator's declaration fixes, and where that declaration is kept (ADR 162). See package
+    -- declared.
+    declared               text[]      NOT NULL DEFAULT '{}',
+    declared_in            text        NOT NULL DEFAULT '',
     CONSTRAINT communities_deleting_check CHECK (deleting_at IS NULL OR archived_at IS NOT NULL)
 );
 CREATE INDEX communities_members_due ON ingest.communities (members_due_at) WHERE members_due_at IS NOT NULL;
@@ -238,6 +242,8 @@ CREATE TABLE ingest.channels (
     member_count      integer,
     -- As in ingest.communities.
     last_listed       bytea,
+    -- When the channel last let in more people without an invitation (ADR 164). Triggers set it.
+    widened_at        timestamptz,
     CONSTRAINT channels_dm_check CHECK ((participants IS NOT NULL) = (type = 'dm'))
 );
 CREATE INDEX channels_ttl_deadline ON ingest.channels (ttl_deadline)
@@ -428,6 +434,9 @@ CREATE TABLE ingest.imported_records (
     channel      text     COLLATE "C" NOT NULL,
     id           text     COLLATE "C" NOT NULL,
     digest       bytea    NOT NULL,
+    -- Whether the record is of a member who was here before the import, and whom it must not take over
+    -- (ADR 159).
+    local        boolean  NOT NULL DEFAULT false,
     PRIMARY KEY (community_id, source, type, channel, id)
 );
 GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.imported_records TO apiary_ingest;
@@ -866,7 +875,11 @@ CREATE TABLE ingest.identity_providers (
     -- The owner who last chose where groups come from, if that is known.
     groups_set_by     bytea,
     -- The provider's answer to the latest sign-in test, sealed under its confirmation code.
-    test_answer       bytea
+    test_answer       bytea,
+    -- The groups and the verified addresses whose people are owners. A provider that has either can be
+    -- without an emergency key, and its exempt_key is then 32 zero bytes.
+    owner_groups      text[]  NOT NULL DEFAULT '{}',
+    owner_emails      text[]  NOT NULL DEFAULT '{}'
 );
 GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.identity_providers TO apiary_ingest;
 
@@ -957,7 +970,9 @@ CREATE TABLE ingest.people (
     -- The highest role that the provider can give, after a demotion by hand.
     role_limit      text        NOT NULL DEFAULT '',
     -- The key's role when it stopped being a member, until role_limit has taken it into account.
-    last_role       text        NOT NULL DEFAULT ''
+    last_role       text        NOT NULL DEFAULT '',
+    -- Whether the person is an owner only because of their claims.
+    appointed       boolean     NOT NULL DEFAULT false
 );
 CREATE INDEX people_renewal ON ingest.people (renew_at) WHERE renew_at IS NOT NULL;
 ALTER TABLE ingest.people ADD PRIMARY KEY (id, community_id);
@@ -1288,6 +1303,16 @@ CREATE TABLE ingest.turns (
     corrects         boolean     NOT NULL DEFAULT false,
     -- The short name of the branch that the turn may push. It is set when the turn starts.
     branch           text        NOT NULL DEFAULT '',
+    -- The channels and the names of the repositories that the latest attempt began with (ADR 115). They
+    -- outlast its credential.
+    channel_ids      bigint[]    NOT NULL DEFAULT '{}',
+    repositories     text[],
+    -- The reply of a turn that has ended with steps. The column progress then holds their output (ADR 114).
+    reply            bytea,
+    -- The channel's fingerprint, if the latest attempt uses a repository on a Git host (ADR 164).
+    fingerprint      text,
+    -- When the latest attempt started.
+    started_at       timestamptz,
     FOREIGN KEY (community_id, agent) REFERENCES ingest.hosted_agents ON DELETE CASCADE
 );
 CREATE INDEX turns_age ON ingest.turns (created_at) WHERE public.by_deadline(created_at);

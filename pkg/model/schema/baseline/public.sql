@@ -31,12 +31,15 @@ $$;
 GRANT SELECT ON public.apiary_migrations
     TO apiary_ingest, apiary_search, apiary_audit, apiary_workflow, apiary_media;
 
+-- The schema.Definition.Hash of each definition that is in effect (ADR 150). The others are pending.
+CREATE TABLE public.apiary_definitions (hash text PRIMARY KEY);
+
 -- The oldest program that may use this schema (ADR 97). A program refuses to run if its schema version
 -- is lower than migration. release appears in the error. Every release calls the function, so its
 -- signature is fixed. It is not among the definitions, because it must change in the transaction of
 -- the migration that removes what a released program uses.
 CREATE FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) LANGUAGE sql STABLE
-AS $$ SELECT 160::bigint, '0.3.0' $$;
+AS $$ SELECT 243::bigint, '0.5.0' $$;
 GRANT EXECUTE ON FUNCTION public.apiary_oldest_version
     TO apiary_ingest, apiary_search, apiary_audit, apiary_workflow, apiary_media;
 

@@ -67,3 +67,11 @@ CREATE TABLE search.rebuilds (
     scanned      bigint NOT NULL DEFAULT 0
 );
 GRANT SELECT, INSERT, UPDATE, DELETE ON search.rebuilds TO apiary_search;
+
+-- Nothing adds rows. Search replicas of 0.5.0 still read the table, so it must outlast their support.
+CREATE TABLE search.backlog (
+    position     bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+    community_id bigint NOT NULL,
+    seq          bigint NOT NULL
+);
+GRANT SELECT, UPDATE, DELETE ON search.backlog TO apiary_search;

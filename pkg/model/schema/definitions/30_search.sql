@@ -58,20 +58,6 @@ CREATE OR REPLACE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH
 WHEN (OLD.kind IN (0, 1, 9, 11, 1063, 1111, 1618, 1621, 30023, 40002, 40003, 40008, 40100, 45001, 45003))
 EXECUTE FUNCTION search.record_deletion();
 
--- Queues an event that the log consumer of version 0.3.0 would pass without indexing it.
-CREATE OR REPLACE FUNCTION search.record_backlog() RETURNS trigger
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-    INSERT INTO search.backlog (community_id, seq) VALUES (NEW.community_id, NEW.seq);
-    RETURN NULL;
-END
-$$;
-REVOKE ALL ON FUNCTION search.record_backlog FROM PUBLIC;
-
-CREATE OR REPLACE TRIGGER record_backlog AFTER INSERT ON ingest.events FOR EACH ROW
-WHEN (NEW.kind IN (40008, 40100))
-EXECUTE FUNCTION search.record_backlog();
-
 -- Keeps search.names. The attributes "!whole:" and "!word:" come from package fulltext.
 CREATE OR REPLACE FUNCTION search.index_name() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN

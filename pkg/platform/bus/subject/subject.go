@@ -47,8 +47,7 @@ const (
 	AllStatusReplies = AllStatusRequests + ".reply"
 	// Committed carries the busv1.Committed messages that wake commit log consumers.
 	Committed = "apiary.v1.committed"
-	// LoginQueue carries the gateways' notices about users who log in or wait to. Its value is the one that
-	// replicas of version 0.4.0 use.
+	// LoginQueue carries the gateways' notices about users who log in or wait to.
 	LoginQueue = "apiary.v1.admission"
 	// Presence carries the ingestv1.Announcements messages that tell gateways about changed statuses.
 	Presence = "apiary.v1.presence"

@@ -27,6 +27,7 @@ import (
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 )
 
@@ -48,8 +49,8 @@ const (
 var (
 	// ErrCorrupt means that an archive cannot be read to its end.
 	ErrCorrupt = errors.New("the archive is truncated or corrupt")
-	// ErrTooOld means that an archive was written before events were stored in one log per community.
-	ErrTooOld = errors.New("the archive is from before Apiary 0.3.0")
+	// ErrTooOld means that an archive is older than schema.BaselineVersion.
+	ErrTooOld = errors.New("the archive is from before " + schema.BaselineRelease)
 )
 
 // Manifest describes an archive.
@@ -225,7 +226,7 @@ func Open(in io.Reader, identities ...age.Identity) (*Archive, error) {
 		return nil, corrupt(err)
 	}
 	if a.Schema < oldestSchema {
-		return nil, fmt.Errorf("%w (schema version %d); restore it with Apiary 0.3.0, start that relay, "+
+		return nil, fmt.Errorf("%w (schema version %d); restore it with that version, start that relay, "+
 			"and then upgrade it", ErrTooOld, a.Schema)
 	}
 	return a, nil

@@ -243,7 +243,7 @@ func (s *restore) run(ctx context.Context) error {
 		if _, err := s.tx.Exec(ctx, sqlIndexTags, c.ID, 0, maxSequence); err != nil {
 			return fmt.Errorf("index tags: %w", err)
 		}
-		if err := s.checkRepaired(ctx, c); err != nil {
+		if err := s.checkConverted(ctx, c); err != nil {
 			return err
 		}
 		tag, err := s.tx.Exec(ctx, sqlDelayRetention, c.ID)
@@ -260,14 +260,15 @@ func (s *restore) run(ctx context.Context) error {
 	return nil
 }
 
-// checkRepaired fails if the archive was written before release 0.3.0 had converted a community's older data.
-func (s *restore) checkRepaired(ctx context.Context, c Community) error {
+// checkConverted fails if the archive was written before schema.BaselineRelease had converted a community's
+// older data. AllowDamaged does not apply, because such data shows people what they may not read.
+func (s *restore) checkConverted(ctx context.Context, c Community) error {
 	if s.archive.Schema > schema.BaselineVersion {
 		return nil
 	}
-	err := postgres.CheckRepaired(ctx, s.tx, &c.ID)
-	if errors.Is(err, postgres.ErrUnrepaired) {
-		return s.damaged(fmt.Errorf("restore %s with Apiary 0.3.0: %w", c.Hosts[0], err))
+	err := postgres.CheckConverted(ctx, s.tx, &c.ID)
+	if errors.Is(err, postgres.ErrUnconverted) {
+		return fmt.Errorf("restore %s with %s: %w", c.Hosts[0], schema.BaselineRelease, err)
 	}
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math"
+	"os"
 	"path"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
@@ -106,15 +108,44 @@ func TestOpen_ExplainsHowToConvertOldArchive(t *testing.T) {
 	f.Schema = oldestSchema - 1
 	_, err := Open(bytes.NewReader(f.encode(t)), identity)
 	require.ErrorIs(t, err, ErrTooOld)
-	require.ErrorContains(t, err, "restore it with Apiary 0.3.0")
+	require.ErrorContains(t, err, "commit fe519dc1")
 }
 
 func TestRestore_RefusesDataThatWasStillBeingConverted(t *testing.T) {
 	relay := newRelay(t, pgtest.URL(t))
 	f := newForgery(1)
-	f.add("ingest.people", "pubkey name", `\\x`+strings.Repeat("ab", 32)+" Ann")
-	require.ErrorIs(t, relay.restore(f.encode(t)), postgres.ErrUnrepaired)
-	relay.requireEmpty()
+	f.rows[2][1] = "1\n"
+	f.add("ingest.events", "seq ord author_key created_at committed_at kind size in_thread imported id pubkey body",
+		fmt.Sprintf(`1 1 0 0 infinity 44201 0 f f \\x01 \\x02 \\x%x`, `{\"title\":\"ls\",\"output\":\"x\"}`))
 	relay.AllowDamaged = true
-	require.NoError(t, relay.restore(f.encode(t)))
+	err := relay.restore(f.encode(t))
+	require.ErrorIs(t, err, postgres.ErrUnconverted)
+	require.ErrorContains(t, err, "commit fe519dc1")
+	relay.requireEmpty()
+}
+
+// The archive is from "apiary backup" of commit fe519dc1, and must never be written again. Restore
+// compares every row and file with the archive's checksums, and verifies the audit logs.
+func TestRestore_ReadsArchiveOfTheBaseline(t *testing.T) {
+	key, err := age.ParseX25519Identity("AGE-SECRET-KEY-1PCFHPFJDV2PSVG2P8NV3YEJC75GF8CN2JFMCA3GXPR6683W6384SJGSPFH")
+	require.NoError(t, err)
+	data, err := os.ReadFile("testdata/baseline.age")
+	require.NoError(t, err)
+	a, err := Open(bytes.NewReader(data), key)
+	require.NoError(t, err)
+	require.EqualValues(t, schema.BaselineVersion, a.Schema)
+
+	relay := newRelay(t, pgtest.URL(t))
+	require.NoError(t, relay.Restore(t.Context(), a))
+	for query, want := range map[string]int{
+		`count(*) FROM ingest.events WHERE position('hello, hive' IN body) > 0`: 1,
+
+		`count(*) FROM ingest.channels WHERE name = 'plans' AND visibility = 'private'`: 1,
+
+		`count(*) FROM ingest.hosted_agents`: 1,
+		`count(*) FROM media.blobs`:          1,
+		`count(*) FROM workflow.definitions`: 1,
+	} {
+		require.Equal(t, want, relay.number(query), query)
+	}
 }

@@ -49,8 +49,7 @@ func (b *Batch) Add(channel string, key nostr.PubKey) {
 // Len returns the number of permissions that were asked for.
 func (b *Batch) Len() int { return len(b.results) }
 
-// Check fetches the permissions, without retries. After an error, the batch has none. A search replica of
-// an earlier release returns only those of the global topic.
+// Check fetches the permissions, without retries. After an error, the batch has none.
 func (b *Batch) Check(ctx context.Context, c Checker) error {
 	out, err := check(ctx, c, b.request, Versions{})
 	if err != nil {
@@ -59,9 +58,6 @@ func (b *Batch) Check(ctx context.Context, c Checker) error {
 	global := checkResults(b.request, out)
 	for key, i := range b.keys {
 		b.results[reader{"", key}] = global[i]
-	}
-	if len(out.GetChannelPermissions()) != len(b.request.GetChannelChecks()) {
-		return nil
 	}
 	for i, asked := range b.request.GetChannelChecks() {
 		answer := out.GetChannelPermissions()[i]

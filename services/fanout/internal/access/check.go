@@ -60,6 +60,7 @@ func check(
 	}
 	n := len(in.GetPubkeys())
 	if len(out.GetAllowed()) != n || len(out.GetModerator()) != n || len(out.GetValidUntil()) != n ||
+		len(out.GetChannelPermissions()) != len(in.GetChannelChecks()) ||
 		slices.ContainsFunc(out.GetValidUntil(), func(at int64) bool { return !v.beforeExpiry(at) }) {
 		return nil, fmt.Errorf("check access for %d keys: %w", n, ErrInvalidResponse)
 	}

@@ -82,7 +82,7 @@ func (e *Executor) signMemberList(
 	ctx, cancel := context.WithTimeoutCause(ctx, e.cfg.RPCTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
 	signed, err := e.Overlays.SignMemberList(ctx, list)
-	if err != nil && fault.ReasonOf(err) != fault.Unsupported { // ingest 0.3.0 lacks the method
+	if err != nil {
 		return nil, rpcError(ctx, err)
 	}
 	return signed.GetEvent(), nil

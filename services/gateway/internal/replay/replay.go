@@ -8,7 +8,6 @@
 //
 //   - The claim does not come back, because NATS is down, slow or denies the subject.
 //   - This gateway has recently missed messages, so others may have used Postgres.
-//   - An older gateway is running, which knows only Postgres.
 //   - The memory for the community, or for all of them, is full.
 //
 // A gateway knows no claims from before its start, so it refuses tokens that are dated earlier.
@@ -26,7 +25,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
-	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
@@ -40,7 +38,7 @@ const (
 	echoTimeout = time.Second
 	// maxUnsent limits the claims that wait for NATS, and so the size of a message.
 	maxUnsent = 4096
-	// upkeepInterval is the time between looks for expired tokens and older gateways.
+	// upkeepInterval is the time between looks for expired tokens.
 	upkeepInterval = time.Second
 )
 
@@ -51,7 +49,6 @@ var errBeforeStart = fault.New(fault.Overloaded,
 type Guard struct {
 	gateway string
 	bus     bus.Broadcaster
-	peers   *replicas.Set
 	log     *slog.Logger
 	started int64         // Unix seconds
 	wake    chan struct{} // wakes the sender
@@ -79,10 +76,9 @@ type claim struct {
 }
 
 // NewGuard returns the Guard of a gateway that starts now. If b is nil, the gateway acts as the only one.
-// peers may be nil.
-func NewGuard(gateway string, b bus.Broadcaster, peers *replicas.Set, log *slog.Logger) *Guard {
+func NewGuard(gateway string, b bus.Broadcaster, log *slog.Logger) *Guard {
 	return &Guard{
-		gateway: gateway, bus: b, peers: peers, log: log, started: time.Now().Unix(), wake: make(chan struct{}, 1),
+		gateway: gateway, bus: b, log: log, started: time.Now().Unix(), wake: make(chan struct{}, 1),
 		used: newMemory(), pending: map[tokenID]*claim{}, deaf: true,
 	}
 }
@@ -163,19 +159,9 @@ func (g *Guard) Run(ctx context.Context) {
 		})
 	}
 	for lifecycle.Sleep(ctx, lifecycle.UntilTick(upkeepInterval)) {
-		g.upkeep(time.Now())
-	}
-}
-
-func (g *Guard) upkeep(now time.Time) {
-	others := g.peers.Others()
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.used.expire(now)
-	for _, load := range others {
-		if !load.ClaimsTokens {
-			g.durableUntil = now.Add(auth.HTTPWindow).Unix()
-		}
+		g.mu.Lock()
+		g.used.expire(time.Now())
+		g.mu.Unlock()
 	}
 }
 
@@ -185,8 +171,8 @@ func (g *Guard) resync(context.Context) {
 	defer g.mu.Unlock()
 	g.deaf = false
 	if g.durableUntil == 0 {
-		// Logins follow a start, so the commits end as soon as upkeep has looked for older gateways.
-		g.durableUntil = time.Now().Add(upkeepInterval).Unix()
+		// Logins follow a start, so only the tokens from before the subscription cost a commit.
+		g.durableUntil = time.Now().Unix()
 	} else {
 		g.durableUntil = time.Now().Add(auth.HTTPWindow).Unix()
 	}

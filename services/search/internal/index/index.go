@@ -138,7 +138,7 @@ func (x *Index) purge(ctx context.Context, p commitlog.Purge) (done bool, err er
 	return deleted == 0, err
 }
 
-// Step applies a page of deletions, of the backlog and of a rebuild, and reports whether there was any work.
+// Step applies a page of deletions and of a rebuild, and reports whether there was any work.
 func (x *Index) Step(ctx context.Context) (worked bool, err error) {
 	if pending, err := x.store.NeedsMaintenance(ctx); err != nil || !pending {
 		return false, err
@@ -148,12 +148,8 @@ func (x *Index) Step(ctx context.Context) (worked bool, err error) {
 		return false, fmt.Errorf("apply deletions: %w", err)
 	}
 	x.removed.Add(ctx, int64(removed))
-	indexed, err := x.store.IndexBacklog(ctx, PageEvents)
-	if err != nil {
-		return false, fmt.Errorf("index backlog: %w", err)
-	}
 	if worked, err = x.store.RebuildStep(ctx, PageEvents); err != nil {
 		return false, fmt.Errorf("rebuild: %w", err)
 	}
-	return worked || removed+indexed > 0, nil
+	return worked || removed > 0, nil
 }

@@ -96,8 +96,8 @@ DELETE FROM search.documents WHERE ctid = ANY (ARRAY(
     WHERE NOT EXISTS (SELECT FROM ingest.events_by_seq($1, q.seq))))`)
 
 var sqlPendingWork = stmt.Query0[bool](`
-SELECT EXISTS (SELECT FROM search.deletions) OR EXISTS (SELECT FROM search.rebuilds)
-    OR EXISTS (SELECT FROM search.backlog)`, stmt.Uses("deletions_pkey", "rebuilds_pkey", "backlog_pkey"))
+SELECT EXISTS (SELECT FROM search.deletions) OR EXISTS (SELECT FROM search.rebuilds)`,
+	stmt.Uses("deletions_pkey", "rebuilds_pkey"))
 
 type takeDeletionsRow struct {
 	Community tenant.ID
@@ -165,7 +165,7 @@ func (s *Store) Index(ctx context.Context, community tenant.ID, move string, eve
 	})
 }
 
-// NeedsMaintenance reports whether there are deletions, rebuilds or a backlog to work on.
+// NeedsMaintenance reports whether there are deletions or rebuilds to work on.
 func (s *Store) NeedsMaintenance(ctx context.Context) (pending bool, err error) {
 	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return sqlPendingWork().Scan(ctx, conn, &pending)

@@ -168,10 +168,7 @@ let starting: { result: Promise<void>; at: number } | undefined;
 
 async function startSession() {
   const { token = "" } = await call("POST /api/session", { body: { name: deviceName() }, signer: sign });
-  if (!useSession.getState().escrowed) return void useSession.setState({ bearer: token });
-  // An earlier version gave this browser the key from escrow, which it no longer needs.
-  useSession.setState({ credentials: { type: "session", secret: token } });
-  signer = undefined;
+  useSession.setState({ bearer: token });
 }
 
 function savedSecret() {

@@ -2,9 +2,7 @@ package agents
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
@@ -12,11 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
-	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -100,71 +95,4 @@ func (t *turn) checkOutputReader(ctx context.Context, r txn.Reader) error {
 		return errNoTurn
 	}
 	return err
-}
-
-type wideRecord struct {
-	Community tenant.ID
-	Seq       int64
-}
-
-// sqlWideRecords returns up to $1 records that have output. A body can be searched as text, because Pack changes
-// only runs of 64 hex digits. A title cannot match, because its quotes are escaped once more.
-var sqlWideRecords = stmt.Query1[int, wideRecord](`
-SELECT c.id AS community, unnest(ARRAY(
-    SELECT e.seq FROM ingest.events e WHERE e.community_id = c.id AND e.kind = 44201 AND e.ord >= 0
-        AND position(convert_to(',\"output\":\"', 'UTF8') IN e.body) > 0 LIMIT $1)) AS seq
-FROM ingest.communities c WHERE c.archived_at IS NULL AND c.deleting_at IS NULL
-LIMIT $1`, stmt.Scans("communities"), stmt.Uses("events_kind"))
-
-type storedRecord struct {
-	ChannelID int64
-	Body      commitlog.JSON
-	// Live is false if the record only waits to be swept, as it does after its reply's deletion.
-	Live bool
-}
-
-var sqlStoredRecord = stmt.Query2[tenant.ID, int64, storedRecord](`
-SELECT e.channel_id, e.body, ` + access.Unexpired("e", access.DatabaseTime) + ` AS live
-FROM ingest.events e WHERE e.community_id = $1 AND e.seq = $2`)
-
-// NarrowRecords removes the output from up to limit records that version 0.3.0 stored, including those in its
-// backups. It returns the number that it found.
-func (s *Server) NarrowRecords(ctx context.Context, limit int) (int, error) {
-	found, err := sqlWideRecords(limit).All(ctx, s.DB.Pool)
-	for _, at := range found {
-		_, failure := s.DB.Modify(ctx, at.Community, nostr.PubKey{}, func(tx *txn.Tx) error {
-			return narrowRecord(ctx, tx, at.Seq)
-		})
-		err = errors.Join(err, failure)
-	}
-	if err != nil {
-		return 0, fmt.Errorf("remove output from records: %w", err)
-	}
-	return len(found), nil
-}
-
-func narrowRecord(ctx context.Context, tx *txn.Tx, seq int64) error {
-	stored, err := sqlStoredRecord(tx.Community, seq).One(ctx, tx.Conn)
-	if errors.Is(err, pgx.ErrNoRows) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	ev, err := wire.DecodeEvent(stored.Body, wire.Limits{})
-	if err != nil {
-		return err
-	}
-	tx.Erase(ev)
-	h, _ := ev.Tags.First("h")
-	ch, err := channel.Load(ctx, tx, h, nostr.PubKey{})
-	if err != nil {
-		return err
-	}
-	var record api.TurnStatus
-	if stored.Live && ch.ID == stored.ChannelID && json.Unmarshal([]byte(ev.Content), &record) == nil {
-		record.TurnProgress = record.WithoutOutput()
-		tx.Emit(txn.Draft{Kind: ev.Kind, Channel: h, Content: encode(record), Tags: ev.Tags})
-	}
-	return nil
 }
