@@ -175,6 +175,7 @@ lint: $(TOOLS_STAMP) $(WEB_MODULES) ## Lint the protos, the web app and all Go m
 		cd proto && buf breaking --against "../.git#tag=$$tag,subdir=proto"; fi
 	@$(NPM) run lint
 	@golangci-lint run $(foreach m,$(MODULES),./$(m)/...)
+	@golangci-lint run -c tools/check/access.golangci.yml $(foreach m,$(filter-out proto tools,$(MODULES)),./$(m)/...)
 
 gen: $(TOOLS_STAMP) ## Regenerate protobuf code, API files and reference pages
 	@cd proto && rm -rf gen && buf generate

@@ -21,6 +21,16 @@ const (
 // Moderates reports whether the role may manage members and moderate the community.
 func (r Role) Moderates() bool { return r == RoleOwner || r == RoleAdmin }
 
+// seesOpenChannels reports whether a user with the role sees open channels without joining them.
+func (r Role) seesOpenChannels() bool {
+	switch r {
+	case RoleOwner, RoleAdmin, RoleMember, "":
+		return true
+	case RoleGuest:
+	}
+	return false
+}
+
 // Community holds the settings of a community that affect access.
 type Community struct {
 	// Active is false if the community is missing or archived.
@@ -69,7 +79,7 @@ func (u User) Moderates(c Community) bool { return u.Role.Moderates() && u.Admit
 
 // Sees reports whether ch is visible to u, provided that u is admitted. Its SQL form is
 // [SeesChannel].
-func (u User) Sees(ch Channel) bool { return ch.Member || !ch.Private && u.Role != RoleGuest }
+func (u User) Sees(ch Channel) bool { return ch.Member || !ch.Private && u.Role.seesOpenChannels() }
 
 // Reads reports whether u can read ch, a channel of c.
 func (u User) Reads(c Community, ch Channel) bool { return u.Admitted(c) && u.Sees(ch) }
@@ -83,10 +93,7 @@ var profileKinds = []nostr.Kind{
 // IsProfile reports whether events of kind k describe their author, as a name or presence does.
 func IsProfile(k nostr.Kind) bool { return slices.Contains(profileKinds, k) }
 
-// privateReaders are the audiences that are never public.
-var privateReaders = []kind.Readers{kind.Parties, kind.Author, kind.Owner, kind.Moderators}
-
-func isPrivate(k nostr.Kind) bool { return slices.Contains(privateReaders, kind.Of(k).Readers) }
+func isPrivate(k nostr.Kind) bool { return kind.Of(k).Readers.IsPrivate() }
 
 // GuestReads reports whether a guest can read an event of kind k that is outside any channel,
 // provided that the guest is in the event's audience. own is true if the guest wrote the event, and

@@ -100,3 +100,9 @@ func TestGuestWrites(t *testing.T) {
 		require.False(t, access.GuestWrites(k), "kind %d", k)
 	}
 }
+
+func TestUser_UnknownRoleSeesOnlyItsChannels(t *testing.T) {
+	user := access.User{Role: "visitor", Member: true}
+	require.False(t, user.Sees(access.Channel{}))
+	require.True(t, user.Sees(access.Channel{Member: true}))
+}

@@ -80,7 +80,7 @@ var (
 	// guests cannot read. It leaves private kinds to InAudience. Its Go form is [GuestReads].
 	InGuestScope = `(NOT ` + readerGuest + ` OR e.channel_id IS NOT NULL
         OR e.pubkey = ANY (` + readerKeys + `)
-        OR e.kind = ANY (` + kindsWith(privateReaders...) + `)
+        OR e.kind = ANY (` + kindsWhere(kind.Readers.IsPrivate) + `)
         OR e.kind = ANY (` + kindArray(profileKinds) + `)
             AND ARRAY(SELECT unnest(` + channelsOf("@community", "own.key") + `)
                 FROM unnest(` + readerKeys + `) AS own (key)) && ` + channelsOf("@community", "e.pubkey") + `)`
@@ -92,8 +92,8 @@ var (
 	// InAudience is true if the reader is in event e's audience. Its Go form is kind.AudienceOf, and
 	// e.audience holds kind.NamedReaders. A gift wrap is also hidden from a recipient who later asked
 	// to vanish.
-	InAudience = `(e.kind <> ALL (` + kindsWith(append([]kind.Readers{kind.Shared}, privateReaders...)...) + `)
-        OR (e.kind <> ALL (` + kindsWith(kind.Owner) + `) AND e.pubkey = ANY (` + readerKeys + `))
+	InAudience = `(e.kind <> ALL (` + kindsWhere(func(r kind.Readers) bool { return r != kind.Public }) + `)
+        OR (e.kind = ANY (` + kindsWhere(includesAuthor) + `) AND e.pubkey = ANY (` + readerKeys + `))
         OR (e.kind = ANY (` + kindsWith(kind.Moderators) + `) AND (SELECT is_moderator FROM reader))
         OR (e.kind = ANY (` + kindsWith(kind.Shared) + `) AND e.audience IS NULL)
         OR (e.kind = ANY (` + kindsWith(kind.Parties, kind.Owner) + `) AND EXISTS (
@@ -107,9 +107,25 @@ var (
 		` AND ` + InAudience + `)`
 )
 
+// includesAuthor reports whether r restricts an event, and always lets its author read it. The linter
+// stops here at a new rule, to which InAudience gives no readers until it has a clause for that rule.
+func includesAuthor(r kind.Readers) bool {
+	switch r {
+	case kind.Parties, kind.Author, kind.Shared, kind.Moderators:
+		return true
+	case kind.Public, kind.Owner:
+	}
+	return false
+}
+
 // kindsWith returns a SQL array literal of the kinds that have one of the given audiences.
 func kindsWith(readers ...kind.Readers) string {
-	return kindArray(kind.List(func(r kind.Rules) bool { return slices.Contains(readers, r.Readers) }))
+	return kindsWhere(func(r kind.Readers) bool { return slices.Contains(readers, r) })
+}
+
+// kindsWhere returns a SQL array literal of the kinds whose audience satisfies want.
+func kindsWhere(want func(kind.Readers) bool) string {
+	return kindArray(kind.List(func(r kind.Rules) bool { return want(r.Readers) }))
 }
 
 func kindArray(kinds []nostr.Kind) string {

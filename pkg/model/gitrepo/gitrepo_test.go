@@ -90,3 +90,9 @@ func TestRefs_ApplyUpdatesRefThatIsAlreadyAmbiguous(t *testing.T) {
 	_, err := refs.Apply([]gitrepo.Update{{Ref: "refs/heads/main", Old: "1", New: "2"}})
 	require.NoError(t, err)
 }
+
+func TestRules_CheckDeniesUnknownRole(t *testing.T) {
+	rules := gitrepo.Rules{{Pattern: "refs/heads/main", MinRole: "maintainer"}}
+	update := gitrepo.Update{Ref: "refs/heads/main", New: "1"}
+	require.ErrorContains(t, rules.Check(gitrepo.Owner, update), "unknown role")
+}

@@ -103,6 +103,8 @@ func (rules Rules) Check(role Role, u Update) error {
 			continue
 		case rule.RequirePatch:
 			return fmt.Errorf("%s: direct push denied: require-patch is set, submit a NIP-34 patch", u.Ref)
+		case rule.MinRole != "" && ranks[rule.MinRole] == 0: // a later release may have stored the rule
+			return fmt.Errorf("%s: update denied: requires the unknown role %.40q", u.Ref, rule.MinRole)
 		case rule.NoForcePush && u.Forced:
 			return fmt.Errorf("%s: non-fast-forward update denied: no-force-push is set", u.Ref)
 		case rule.NoDelete && u.New == "":

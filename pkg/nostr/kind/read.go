@@ -8,7 +8,7 @@ import (
 )
 
 // Readers restricts read access to a kind. It applies in addition to the channel and community
-// access checks.
+// access checks. A value that a rule does not list allows nobody.
 type Readers uint8
 
 const (
@@ -37,8 +37,13 @@ type Audience struct {
 }
 
 // AudienceOf returns the audience of e. Malformed p tags grant no access.
-func AudienceOf(e *nostr.Event) Audience {
-	switch Of(e.Kind).Readers {
+func AudienceOf(e *nostr.Event) Audience { return Of(e.Kind).Readers.Audience(e) }
+
+// Audience returns the users whom r allows to read e.
+func (r Readers) Audience(e *nostr.Event) Audience {
+	switch r {
+	case Public:
+		return Audience{public: true}
 	case Parties:
 		return Audience{keys: keysOf(e, "p", e.PubKey)}
 	case Author:
@@ -49,10 +54,12 @@ func AudienceOf(e *nostr.Event) Audience {
 		return Audience{keys: ownerOf(e)}
 	case Moderators:
 		return Audience{moderators: true, keys: singleKey(e.PubKey)}
-	default:
-		return Audience{public: true}
 	}
+	return Audience{}
 }
+
+// IsPrivate reports whether r never makes an event public.
+func (r Readers) IsPrivate() bool { return r != Public && r != Shared }
 
 // IsPublic reports whether the audience is unrestricted.
 func (a Audience) IsPublic() bool { return a.public }
@@ -83,9 +90,9 @@ func NamedReaders(e *nostr.Event) (keys []nostr.PubKey, public bool) {
 		return slices.Collect(maps.Keys(keysOf(e, "p"))), false
 	case Owner:
 		return slices.Collect(maps.Keys(ownerOf(e))), false
-	default:
-		return nil, AudienceOf(e).public
+	case Public, Author, Shared, Moderators:
 	}
+	return nil, AudienceOf(e).public
 }
 
 func singleKey(key nostr.PubKey) map[nostr.PubKey]struct{} {

@@ -119,3 +119,10 @@ func TestFilterRejection(t *testing.T) {
 	}, nil),
 		"unauthenticated reader")
 }
+
+func TestReaders_UnknownRuleAllowsNobody(t *testing.T) {
+	const unknown = kind.Readers(200)
+	audience := unknown.Audience(&nostr.Event{PubKey: author, Tags: nostr.Tags{p(alice), {"shared", "true"}}})
+	require.False(t, audience.MayHave([]nostr.PubKey{{}, author, alice, bob}))
+	require.True(t, unknown.IsPrivate())
+}

@@ -151,6 +151,8 @@ func (a *API) authorize(ctx context.Context, route *api.Route, req *httpapi.Requ
 			a.logVerdict(ctx, req.PubKey, req.Body, err)
 		}
 	case api.AnyKey, api.Anyone:
+	case api.Operator, api.SecretHolder, api.BlossomClient, api.GitClient, api.Internal:
+		fallthrough
 	default:
 		err = fmt.Errorf("the gateway cannot authorize the caller of %s", route.Pattern)
 	}

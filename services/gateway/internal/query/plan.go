@@ -175,10 +175,7 @@ func checkAudience(principal *commonv1.Principal, filters []nostr.Filter) error 
 	return nil
 }
 
-func isPrivateKind(k nostr.Kind) bool {
-	readers := kind.Of(k).Readers
-	return readers != kind.Public && readers != kind.Shared
-}
+func isPrivateKind(k nostr.Kind) bool { return kind.Of(k).Readers.IsPrivate() }
 
 // isInviteFilter reports whether f names the NIP-43 invite kind and could match a new invite.
 func isInviteFilter(f *nostr.Filter) bool {

@@ -15,7 +15,7 @@ import (
 // Both statements use primary keys only.
 
 var sqlPublic = stmt.Query1[tenant.ID, bool](`
-SELECT CASE c.downloads WHEN 'public' THEN true WHEN 'members' THEN false ELSE c.access <> 'closed' END
+SELECT CASE c.downloads WHEN 'public' THEN true WHEN 'auto' THEN c.access IN ('open', 'public') ELSE false END
 FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL`)
 
 type accessRow struct {

@@ -237,10 +237,12 @@ func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target
 	case ReportTimeout:
 		tx.Audit(audit.UserTimedOut, sanctionObject(tx, s))
 		return policy.Verdict{}, timeOut(ctx, tx, s)
-	default:
+	case ReportBan:
 		tx.Audit(audit.UserBanned, sanctionObject(tx, s))
 		return policy.Verdict{}, suspend(ctx, tx, s)
+	case ReportDelete, ReportDismiss, ReportEscalate:
 	}
+	return policy.Verdict{}, fmt.Errorf("apply the action %q to a user", r.Action)
 }
 
 var sqlBlockBlob = stmt.Exec2[tenant.ID, []byte](`SELECT media.block_blob($1, $2)`)

@@ -121,7 +121,7 @@ func view(ctx context.Context, r txn.Reader, role api.Caller) (v api.SettingsVie
 		switch {
 		case parts.Has(field.Name):
 			v.Declared = append(v.Declared, field.Name)
-		case ranks[role] >= ranks[field.Role]:
+		case mayChange(role, field):
 			v.Editable = append(v.Editable, field.Name)
 		case field.Role == api.Operator && role == api.Member:
 			field.Value.SetZero()

@@ -36,6 +36,13 @@ UPDATE ingest.communities c SET (%[1]s) = (SELECT %[1]s FROM jsonb_populate_reco
 // ranks orders the roles that api.Settings names. Any other caller has rank 0.
 var ranks = map[api.Caller]int{api.Moderator: 1, api.Owner: 2, api.Operator: 3}
 
+// mayChange reports whether a caller with the given role may change a setting. Nobody may change a
+// setting whose role is missing or unknown.
+func mayChange(role api.Caller, field api.Setting) bool {
+	required, known := ranks[field.Role]
+	return known && ranks[role] >= required
+}
+
 // Read returns all of a community's settings, or txn.ErrNoCommunity.
 func Read(ctx context.Context, r txn.Reader) (s api.Settings, err error) {
 	switch err := sqlRead(r.Community).Scan(ctx, r.Conn, &s); {
@@ -109,7 +116,7 @@ func store(ctx context.Context, tx *txn.Tx, change *api.Settings, columns []stri
 func authorize(role api.Caller, change *api.Settings) error {
 	for _, field := range change.Present() {
 		switch {
-		case ranks[role] >= ranks[field.Role]:
+		case mayChange(role, field):
 		case field.Role == api.Operator:
 			return needsOperator("only the relay's operator can change " + field.Name)
 		default:

@@ -197,8 +197,7 @@ func (m message) prompts(ctx context.Context, r txn.Reader) (list []prompt, err 
 	var addressed []nostr.PubKey
 	switch {
 	case m.event.Tags.Count(kind.AgentReplyTag) > 0:
-	case len(p.Origin.Filter(origin.Token, origin.Assistant)) > 0:
-		// The turn would read and do more than that credential was granted, also if a workflow passed its text on.
+	case slices.ContainsFunc(p.Origin.Steps(), isTooNarrowToPrompt):
 	case m.ByRelay: // of the relay's messages, only a workflow's have a person's authority
 		addressed, err = m.fromWorkflow(ctx, r, &p)
 	case len(m.Participants) == 2:
@@ -211,6 +210,17 @@ func (m message) prompts(ctx context.Context, r txn.Reader) (list []prompt, err 
 		}
 	}
 	return p.to(addressed), err
+}
+
+// isTooNarrowToPrompt reports whether a turn would read and do more than the step's credential was granted. That
+// is also so if a workflow has passed the step's text on.
+func isTooNarrowToPrompt(step origin.Step) bool {
+	switch step.Means {
+	case origin.Key, origin.Session, origin.Agent, origin.Workflow, origin.Webhook:
+		return false
+	case origin.Token, origin.Assistant, origin.Runner:
+	}
+	return true
 }
 
 func taggedKeys(ev *nostr.Event, name string) (keys []nostr.PubKey) {

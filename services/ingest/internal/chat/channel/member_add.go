@@ -309,17 +309,30 @@ func AuthorizeInvitee(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (policy
 		return policy.Invalid("target is not a relay member").WithCode(errcode.TargetNotMember), nil
 	case tx.Actor == key:
 		return policy.Verdict{}, nil
-	case addPolicy == policy.AddNobody:
-		return policy.Invalid("policy:nobody — this agent has disabled external channel additions").
-			WithCode(errcode.AgentNotAddable), nil
-	case addPolicy == policy.AddOwnerOnly && row.Owner == nil:
-		return policy.Invalid("policy:owner_only — this agent has no owner set").WithCode(errcode.AgentOwnerRequired), nil
-	case addPolicy == policy.AddOwnerOnly && nostr.PubKey(row.Owner) != tx.Actor:
-		return policy.Invalid(
-			"policy:owner_only — only the agent owner (" + hex.EncodeToString(row.Owner) + ") can add this agent").
-			WithCode(errcode.AgentOwnerRequired), nil
 	}
-	return policy.Verdict{}, nil
+	return checkAddPolicy(addPolicy, row.Owner, tx.Actor), nil
+}
+
+// checkAddPolicy checks that actor may add a key with the given policy and owner, which may be nil. An unknown
+// policy, which an import can bring, allows nobody.
+func checkAddPolicy(addPolicy policy.AddPolicy, owner []byte, actor nostr.PubKey) policy.Verdict {
+	switch addPolicy {
+	case policy.AddAnyone:
+		return policy.Verdict{}
+	case policy.AddOwnerOnly:
+		if owner == nil {
+			return policy.Invalid("policy:owner_only — this agent has no owner set").WithCode(errcode.AgentOwnerRequired)
+		}
+		if nostr.PubKey(owner) != actor {
+			return policy.Invalid(
+				"policy:owner_only — only the agent owner (" + hex.EncodeToString(owner) + ") can add this agent").
+				WithCode(errcode.AgentOwnerRequired)
+		}
+		return policy.Verdict{}
+	case policy.AddNobody:
+	}
+	return policy.Invalid("policy:nobody — this agent has disabled external channel additions").
+		WithCode(errcode.AgentNotAddable)
 }
 
 // Join is the payload of kind 9021.

@@ -144,9 +144,14 @@ func (ve *ValidatedEvent) checkExpiry(now time.Time) Verdict {
 func (ve *ValidatedEvent) checkChannel() Verdict {
 	h, ok := ve.Event.Channel()
 	scope := kind.Of(ve.Event.Kind).Scope
-	switch {
-	case scope == kind.Global:
+	switch scope {
+	case kind.Global:
 		return Verdict{} // global kinds ignore the h tag
+	case kind.Optional, kind.Channel, kind.Target, kind.State:
+	default:
+		return UnknownKind
+	}
+	switch {
 	case !ok && ve.Event.Kind == nostr.KindCreateChannel:
 		ve.Channel = newChannelID(ve.Event.ID)
 		return Verdict{}

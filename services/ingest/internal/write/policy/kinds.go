@@ -9,6 +9,8 @@ import (
 // CheckKind rejects the kinds that clients may never submit. It runs before signature verification.
 func CheckKind(k nostr.Kind) Verdict {
 	switch kind.Of(k).Sender {
+	case kind.AnyWriter, kind.WebSocketOnly, kind.Command:
+		return Verdict{}
 	case kind.AuthToken:
 		if k == nostr.KindAuth {
 			return Invalid("AUTH events cannot be submitted")
@@ -20,10 +22,8 @@ func CheckKind(k nostr.Kind) Verdict {
 		}
 		return Restricted("relay-only kind")
 	case kind.Reserved:
-		return UnknownKind
-	default:
-		return Verdict{}
 	}
+	return UnknownKind
 }
 
 // UnknownKind rejects reserved kinds, and unlisted kinds in a registry-only community.
