@@ -19,6 +19,9 @@
 //	stream reader → verify.Pool → stream sequencer → commit.Queue → Postgres → commit.Publisher
 //	                (any order)   (per-client order)                   └→ verdict → stream writer
 //
+// The queue gives each batch to events.Store.CommitCached, which stores plain messages with one call of
+// the SQL function commitlog.append. What it skips, such as a command, goes to events.Store.Commit.
+//
 // Every stage is bounded. A full stage blocks the previous one, until gRPC flow control slows the
 // caller. Delivering a verdict never blocks, because a stream reserves space for it before
 // accepting the submission.

@@ -118,6 +118,17 @@ func readAll(t *testing.T, names []string) string {
 	return text.String()
 }
 
+func TestArchitecture_CitedFunctionsExist(t *testing.T) {
+	t.Parallel()
+	step := regexp.MustCompile("(?m)^\\| \\d+ \\| .+ \\| `([\\w.]+)` \\| \\[.+\\]\\((.+)\\) \\|$")
+	steps := step.FindAllStringSubmatch(page(t, "concepts/architecture.md"), -1)
+	require.NotEmpty(t, steps)
+	for _, cited := range steps {
+		code := readFile(t, path.Join("services/docs/concepts", cited[2]))
+		require.Regexp(t, `(?m)^(func \(.+\)|CREATE OR REPLACE FUNCTION) `+cited[1]+`\(`, code, cited[0])
+	}
+}
+
 func TestBotGuide_ShowsWholeProgram(t *testing.T) {
 	t.Parallel()
 	program := readFile(t, "tools/examples/echobot/main.go")

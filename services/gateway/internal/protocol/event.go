@@ -8,7 +8,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/overload"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
@@ -18,27 +17,42 @@ import (
 // cause.
 const probationEvents = 16
 
-// handleEvent submits an EVENT to ingest. It blocks while the connection or the process has too
-// much in flight, which applies TCP backpressure to the client.
+// handleEvent authorizes an EVENT, has it signed if the connection has a session, and submits it to
+// ingest. The client gets its OK when ingest's verdict arrives.
 func (s *Socket) handleEvent(f *wire.Frame, start time.Time) {
 	summary := s.summarize(f)
 	principal, onAccept, err := s.authorizeEvent(f, start)
-	indicator := s.decodeIndicator(f)
-	if err == nil && s.answerHeartbeat(indicator, summary, start) {
-		return
-	}
-	if err == nil && indicator != nil && indicator.Kind == nostr.KindTyping && s.srv.Overload.Sheds(overload.Typing) {
-		s.sendOK(summary.ID, submit.Rejection(overload.ErrShed)) // not a failed write, so not in their metrics
-		return
-	}
-	var raw []byte
-	if err == nil {
-		raw, err = s.signed(f)
-	}
 	if err != nil {
 		s.respond(summary, submit.Rejection(err), start)
 		return
 	}
+	indicator := s.decodeIndicator(f)
+	if s.answerIndicator(indicator, summary, start) {
+		return
+	}
+	raw, err := s.signed(f)
+	if err != nil {
+		s.respond(summary, submit.Rejection(err), start)
+		return
+	}
+	ev := submit.Event{
+		Community: s.community.ID, Principal: principal, Person: s.sender(principal).Person(), ID: f.EventID, Raw: raw,
+		Batched: s.batchesTyping(indicator, start),
+	}
+	s.submitEvent(ev, func(v submit.Verdict) {
+		if onAccept != nil && fault.Succeeded(v.Reason) {
+			onAccept()
+		}
+		s.repeatDisconnect()
+		s.updateTrust(v.Reason)
+		s.respond(summary, v, start)
+	})
+}
+
+// submitEvent sends ev to ingest with the origin of the connection's credential. Unless the connection
+// closes first, another goroutine calls done with the verdict. submitEvent blocks while the connection
+// or the process has too much in flight, which applies TCP backpressure to the client.
+func (s *Socket) submitEvent(ev submit.Event, done func(submit.Verdict)) {
 	release, ok := s.acquireEventSlot()
 	if !ok {
 		return
@@ -49,22 +63,13 @@ func (s *Socket) handleEvent(f *wire.Frame, start time.Time) {
 		s.inFlight.done()
 	}
 	s.srv.Live.Expedite(s.community.ID)
-	ev := submit.Event{
-		Community: s.community.ID, Principal: principal, Person: s.sender(principal).Person(), ID: f.EventID, Raw: raw,
-		Batched: s.batchesTyping(indicator, start),
-	}
 	if credential := s.auth.credential.Load(); credential != nil {
 		ev.Origin = credential.Origin
 	}
-	err = s.srv.Publisher.PublishAsync(s.ctx, s.id, ev, func(v submit.Verdict) {
+	err := s.srv.Publisher.PublishAsync(s.ctx, s.id, ev, func(v submit.Verdict) {
 		defer finish()
 		defer s.recoverPanic()
-		if onAccept != nil && fault.Succeeded(v.Reason) {
-			onAccept()
-		}
-		s.repeatDisconnect()
-		s.updateTrust(v.Reason)
-		s.respond(summary, v, start)
+		done(v)
 	})
 	if err != nil {
 		finish() // the connection has closed

@@ -45,12 +45,24 @@ func (s *Socket) decodeIndicator(f *wire.Frame) *nostr.Event {
 	return ev
 }
 
-// answerHeartbeat answers ev if it repeats a status that ingest holds, and reports whether it did. Such an event
-// has no effect, so an overloaded gateway refuses it unverified. Only ingest judges an event invalid. ev may be nil.
-func (s *Socket) answerHeartbeat(ev *nostr.Event, summary submit.Summary, now time.Time) bool {
-	if ev == nil || ev.Kind != nostr.KindPresence {
+// answerIndicator answers a status or typing indicator that ingest need not see, and reports whether it
+// did. ev may be nil.
+func (s *Socket) answerIndicator(ev *nostr.Event, summary submit.Summary, now time.Time) bool {
+	switch {
+	case ev == nil:
 		return false
+	case ev.Kind == nostr.KindPresence:
+		return s.answerHeartbeat(ev, summary, now)
+	case s.srv.Overload.Sheds(overload.Typing):
+		s.sendOK(summary.ID, submit.Rejection(overload.ErrShed)) // not a failed write, so not in their metrics
+		return true
 	}
+	return false
+}
+
+// answerHeartbeat answers ev if it repeats a status that ingest holds, and reports whether it did. Such an event
+// has no effect, so an overloaded gateway refuses it unverified. Only ingest judges an event invalid.
+func (s *Socket) answerHeartbeat(ev *nostr.Event, summary submit.Summary, now time.Time) bool {
 	last := &s.indicators
 	repeated := ev.Content == last.status && now.Sub(last.statusAt) >= minHeartbeat
 	last.status = strings.Clone(ev.Content)

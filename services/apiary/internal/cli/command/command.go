@@ -96,11 +96,19 @@ func (e Env) Notef(format string, args ...any) {
 	fmt.Fprintln(e.Err, Printable(text))
 }
 
-// NoteLimit warns that a list of n items may be incomplete, if n has reached limit, the value of --limit.
-func (e Env) NoteLimit(n, limit int) {
-	if n >= limit {
-		e.Notef("stopped at --limit %d; raise it to see any others", limit)
+// NoteLimit warns that items were left out because of limit, the value of --limit.
+func (e Env) NoteLimit(limit int) {
+	e.Notef("stopped at --limit %d; raise it to see the others", limit)
+}
+
+// Limit returns the first limit items, and calls NoteLimit if there are more. To find that out, the caller
+// fetches one item more than it prints.
+func Limit[T any](e Env, items []T, limit int) []T {
+	if len(items) <= limit {
+		return items
 	}
+	e.NoteLimit(limit)
+	return items[:limit]
 }
 
 // ReadText returns argument, or up to 1 MiB of standard input if argument is "-". It converts other

@@ -63,26 +63,27 @@ func (p *auditPrinter) printLatest(ctx context.Context) error {
 		return err
 	}
 	query.Order = "desc"
-	query.Limit = new(int64(min(p.limit, api.MaxAuditPage)))
+	wanted := p.limit
+	if !p.follow {
+		wanted++ // see command.Limit
+	}
+	query.Limit = new(int64(min(wanted, api.MaxAuditPage)))
 	var lines [][]byte
 	for line, err := range p.log.Entries(ctx, query) {
 		if err != nil {
 			return err
 		}
-		if lines = append(lines, line); len(lines) == p.limit {
+		if lines = append(lines, line); len(lines) == wanted {
 			break
 		}
 	}
 	if len(lines) == 0 && !p.follow {
 		p.env.Notef("no matching entries")
 	}
-	for _, line := range slices.Backward(lines) {
+	for _, line := range slices.Backward(command.Limit(p.env, lines, p.limit)) {
 		if err := p.print(line); err != nil {
 			return err
 		}
-	}
-	if !p.follow {
-		p.env.NoteLimit(len(lines), p.limit)
 	}
 	return nil
 }

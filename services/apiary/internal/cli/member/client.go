@@ -194,7 +194,7 @@ func (c *queryCmd) queryFilter() (nostr.Filter, error) {
 	if c.Limit < 1 {
 		return filter, command.Usagef("--limit must be at least 1")
 	}
-	filter.Limit = &c.Limit
+	filter.Limit = new(c.Limit + 1) // see command.Limit
 	filter.Search = c.Search
 	if !c.All && len(c.Kind) == 0 && len(c.ID) == 0 && c.Search == "" {
 		filter.Kinds = messageKinds
@@ -215,7 +215,7 @@ func (c *queryCmd) Run(ctx context.Context, env command.Env) error {
 		if len(events) == 0 {
 			env.Notef("no matching events are visible to this key")
 		}
-		env.NoteLimit(len(events), c.Limit)
+		events = command.Limit(env, events, c.Limit)
 		if !env.JSON { // JSON keeps the relay's order, which is newest first
 			sdk.SortChronologically(events)
 		}

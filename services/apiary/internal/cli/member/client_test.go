@@ -81,6 +81,19 @@ func TestPublish_ReportsSanitizedRejection(t *testing.T) {
 	require.EqualError(t, err, "publish: restricted: \uFFFD[31mno (your key: "+nostrtest.PubKey("alice").String()+")")
 }
 
+func TestQuery_HasNoNoteIfAllEventsFit(t *testing.T) {
+	cmd := queryCmd{Limit: 1, RequestFlags: startRelay(t, func(r relaytest.Conn) {
+		r.Authenticate()
+		r.ReplyStored(nostrtest.Event(t, "alice"))
+		r.Read() // CLOSE
+		r.ReplyStored()
+	})}
+	var out, notes strings.Builder
+	require.NoError(t, cmd.Run(t.Context(), command.Env{Out: &out, Err: &notes, JSON: true}))
+	require.NotEmpty(t, out.String())
+	require.Empty(t, notes.String())
+}
+
 func TestQuery_OrderDependsOnFormat(t *testing.T) {
 	newer := nostrtest.Event(t, "alice", nostrtest.Content("newer"), nostrtest.CreatedAt(2))
 	older := nostrtest.Event(t, "alice", nostrtest.Content("older\nsecond line"), nostrtest.CreatedAt(1))
@@ -88,7 +101,7 @@ func TestQuery_OrderDependsOnFormat(t *testing.T) {
 	query := func(asJSON bool) string {
 		cmd := queryCmd{Limit: 2, RequestFlags: startRelay(t, func(r relaytest.Conn) {
 			r.Authenticate()
-			r.ReplyStored(newer, older)
+			r.ReplyStored(newer, older, nostrtest.Event(t, "alice", nostrtest.CreatedAt(0)))
 			r.Read() // CLOSE
 			r.ReplyStored(profile)
 		})}

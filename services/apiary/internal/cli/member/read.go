@@ -32,8 +32,6 @@ func (f *readFlags) read(
 			env.Notef("for older messages, use --before %s", page.Older)
 		case page.AnyWord:
 			env.Notef("no message has all of the words; these have some of them")
-		default:
-			env.NoteLimit(len(page.Messages), f.Limit)
 		}
 		return f.print(ctx, env, relay, page.Messages)
 	})
@@ -94,7 +92,9 @@ type searchCmd struct {
 
 func (c *searchCmd) Run(ctx context.Context, env command.Env) error {
 	return c.read(ctx, env, "search", func(ctx context.Context, relay *sdk.Client) (sdk.Messages, error) {
-		return relay.Search(ctx, strings.Join(c.Query, " "), c.Limit)
+		page, err := relay.Search(ctx, strings.Join(c.Query, " "), c.Limit+1)
+		page.Messages = command.Limit(env, page.Messages, c.Limit)
+		return page, err
 	})
 }
 
@@ -105,7 +105,7 @@ type feedCmd struct {
 
 func (c *feedCmd) Run(ctx context.Context, env command.Env) error {
 	return c.read(ctx, env, "read feed", func(ctx context.Context, relay *sdk.Client) (sdk.Messages, error) {
-		messages, err := relay.Feed(ctx, c.Limit, c.Type...)
-		return sdk.Messages{Messages: messages}, err
+		messages, err := relay.Feed(ctx, c.Limit+1, c.Type...)
+		return sdk.Messages{Messages: command.Limit(env, messages, c.Limit)}, err
 	})
 }

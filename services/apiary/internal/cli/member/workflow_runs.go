@@ -28,7 +28,9 @@ func (c *workflowRunsCmd) Run(ctx context.Context, env command.Env) error {
 		if err != nil {
 			return err
 		}
-		env.NoteLimit(len(list.Runs), c.Limit)
+		if list.Next != nil {
+			env.NoteLimit(c.Limit)
+		}
 		rows := [][]any{{"RUN", "CREATED", "TRIGGER", "STATUS", "ERROR"}}
 		for _, r := range list.Runs {
 			rows = append(rows, []any{r.ID, formatUnix(r.CreatedAt), r.Trigger, r.Status, r.ErrorMessage})

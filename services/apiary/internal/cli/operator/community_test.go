@@ -189,7 +189,7 @@ INSERT INTO ingest.community_hosts SELECT 'c' || id || '.example', id, true FROM
 	require.Len(t, lines, 121)
 	require.Regexp(t, `^{"hosts":\["c120.example"\],"name":"Team\\n\\u001b\[31m120","access":"open","members":0,`+
 		`"created":"20[-\dT:]+Z","state":"active","uuid":"[-\da-f]{36}"}$`, lines[119])
-	require.JSONEq(t, `{"note":"stopped at --limit 120; raise it to see any others"}`, lines[120])
+	require.JSONEq(t, `{"note":"stopped at --limit 120; raise it to see the others"}`, lines[120])
 
 	require.Equal(t, "deleting", stateOf(api.Community{Deleting: true, ArchivedAt: new(time.Time)}))
 	require.Contains(t, community{Members: api.MaxMemberCount}.row(), "100000+")

@@ -108,7 +108,7 @@ func list[E interface{ row() []any }](
 		}
 		page = api.PageQuery{Cursor: next, Limit: page.Limit - len(rows)}
 	}
-	env.NoteLimit(limit, limit)
+	env.NoteLimit(limit)
 	return nil
 }
 
