@@ -84,6 +84,8 @@ const (
 	MaxTurnWait = 20 * time.Second
 	// TurnLease is how long a turn lasts without a renewal. Another claim then starts it again.
 	TurnLease = time.Minute
+	// MaxRemotePushes limits the pushes to Git hosts in all attempts at a prompt, because each can run the team's CI.
+	MaxRemotePushes = 50
 )
 
 // TurnRef selects a turn.
@@ -118,7 +120,9 @@ type Turn struct {
 	// Asker is the person who wrote the first prompt, before any handoffs between agents. If a
 	// workflow wrote that prompt, Asker is the workflow's owner.
 	Asker nostr.PubKey `json:"asker"`
-	// Shared is true if others than its owner may prompt the agent. One asker must then not get all of its slots.
+	// Person is the key by which limits count: the owner of Asker if Asker is an agent, and otherwise Asker.
+	Person nostr.PubKey `json:"person,omitzero"`
+	// Shared is true if others than its owner may prompt the agent. One person must then not get all of its slots.
 	Shared bool `json:"shared,omitempty"`
 	// Template is the text that a workflow's owner wrote, if the prompt is from a workflow.
 	Template string `json:"template,omitempty"`
@@ -132,6 +136,8 @@ type Turn struct {
 	Instructions string `json:"instructions,omitempty"`
 	// Attempt counts from 1. An earlier attempt may have done part of the work.
 	Attempt int `json:"attempt"`
+	// WorkedSeconds is the highest TurnRenewal.WorkedSeconds of the earlier attempts.
+	WorkedSeconds int32 `json:"worked_seconds,omitempty"`
 	// Continues is true if the agent has worked in this conversation before.
 	Continues bool `json:"continues,omitempty"`
 	// Corrects is true if the prompt interrupted the conversation's previous turn.
@@ -186,6 +192,7 @@ type RemotePush struct {
 	// Commit is the branch's new commit, in hex.
 	Commit string `json:"commit"`
 	// Accepted is false before the push is sent. It is true in a second request, if the host has accepted the push.
+	// That request must repeat the other fields, and may arrive after the turn.
 	Accepted bool `json:"accepted,omitempty"`
 }
 
@@ -211,6 +218,8 @@ type TurnRenewal struct {
 	TurnProgress
 	// Tokens is the number of the model's tokens that the turn has used so far.
 	Tokens int64 `json:"tokens"`
+	// WorkedSeconds is the time for which all attempts have worked on the prompt, apart from waits.
+	WorkedSeconds int32 `json:"worked_seconds,omitempty"`
 }
 
 // TurnOrder tells a harness whether to go on.

@@ -47,8 +47,9 @@ var standardEmojiNames = sync.OnceValue(func() map[string]bool {
 
 var (
 	emojiName = regexp.MustCompile(`^[a-z0-9_-]{1,64}$`)
-	// emojiCode needs a letter, so that a time of day costs no query.
-	emojiCode = regexp.MustCompile(`:[0-9_-]*[a-z][a-z0-9_-]*:`)
+	emojiCode = regexp.MustCompile(`:[a-z0-9_-]+:`)
+	// timeOfDay matches text such as 10:30:00, which names no emoji and should cost no query.
+	timeOfDay = regexp.MustCompile(`\d+(:\d+){2,}`)
 )
 
 // Emoji is one of a community's custom emoji (NIP-30). Text refers to it as :Name:.
@@ -109,10 +110,15 @@ func (c *Client) CustomEmoji(ctx context.Context) ([]Emoji, error) {
 	return slices.CompactFunc(all, func(a, b Emoji) bool { return a.Name == b.Name }), err
 }
 
+// emojiCodes returns the parts of text that can name an emoji, such as ":404:".
+func emojiCodes(text string) []string {
+	return emojiCode.FindAllString(timeOfDay.ReplaceAllString(text, " "), -1)
+}
+
 // TagEmoji adds a tag to an unsigned event for each custom emoji in its content, so that readers see the
 // image. It does nothing if the Client's credential may not read the emoji.
 func (c *Client) TagEmoji(ctx context.Context, event *nostr.Event) error {
-	codes := emojiCode.FindAllString(event.Content, -1)
+	codes := emojiCodes(event.Content)
 	if len(codes) == 0 {
 		return nil
 	}

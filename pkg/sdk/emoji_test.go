@@ -16,3 +16,8 @@ func TestCheckEmojiName_RefusesTheWebAppsStandardNames(t *testing.T) {
 	require.ErrorContains(t, CheckEmojiName("white_check_mark"), "standard emoji")
 	require.NoError(t, CheckEmojiName("ship-it"))
 }
+
+func TestEmojiCodes_NeedNoLetter(t *testing.T) {
+	require.Equal(t, []string{":404:", ":-_-:", ":ship-it:"}, emojiCodes("oops:404::-_-: at 10:30:00 :ship-it:"))
+	require.Empty(t, emojiCodes("from 9:15 until 10:30:00"))
+}

@@ -211,6 +211,7 @@ func TestHostedAgents(t *testing.T) {
 		"withholds a lost channel's steps":   testStepsOfLostChannel,
 		"clones only what all readers may":   testClosedChannelsRepository,
 		"halts a turn that loses a clone":    testLostRepository,
+		"lapses with the asker's authority":  testAskersAuthority,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

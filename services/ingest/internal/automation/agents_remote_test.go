@@ -112,3 +112,30 @@ func TestUseRemote_AuditsAPushWithItsAsker(t *testing.T) {
 	}
 	require.Equal(t, []string{"repository.push_started", "repository.pushed"}, actions)
 }
+
+// The audit log names the asker, so the agent's owner must not be able to add to it after her turn.
+func TestUseRemote_RefusesAPushThatTheTurnDidNotStart(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "shop", "private", "bob")
+	turn := f.ask("alice", f.create("bob", api.AgentSettings{Name: "Helper", Anyone: true}, "shop"), "shop")
+	started := api.RemotePush{Repository: "https://git.example/shop", Branch: turn.Branch, Commit: strings.Repeat("1", 40)}
+	toMain := started
+	toMain.Branch = "main"
+	require.ErrorContains(t, turn.useRemote(&toMain), "only its thread's branch")
+	require.NoError(t, turn.useRemote(&started))
+	turn.finish("hello")
+
+	started.Accepted = true
+	for _, forge := range []func(*api.RemotePush){
+		func(p *api.RemotePush) { p.Repository += "-secrets" },
+		func(p *api.RemotePush) { p.Branch = "main" },
+		func(p *api.RemotePush) { p.Commit = strings.Repeat("2", 40) },
+	} {
+		forged := started
+		forge(&forged)
+		require.Equal(t, fault.Restricted, fault.ReasonOf(turn.useRemote(&forged)), forged)
+	}
+	require.NoError(t, turn.useRemote(&started))
+	require.Equal(t, fault.Restricted, fault.ReasonOf(turn.useRemote(&started)), "a push is recorded once")
+}

@@ -65,11 +65,12 @@ var farIndent = strings.Repeat(" ", 120)
 
 // codeWarnings looks for added lines that a program would read otherwise than a person does.
 func codeWarnings(patch string) (list []string) {
-	var hasLookAlike, hasFalseContinuation, hasFarText bool
+	var hasLookAlike, hasFalseContinuation, hasEscapedReturn, hasFarText bool
 	for line := range strings.Lines(patch) {
 		if line[0] != '+' {
 			continue
 		}
+		hasEscapedReturn = hasEscapedReturn || strings.HasSuffix(line, "\\\r\n") // a shell does not continue this line
 		line = strings.TrimRight(line, "\r\n")
 		text := strings.TrimRight(line, " \t")
 		hasLookAlike = hasLookAlike || imitatesASCII(text)
@@ -82,10 +83,35 @@ func codeWarnings(patch string) (list []string) {
 	if hasFalseContinuation {
 		list = append(list, "Has a space after a final backslash")
 	}
+	if hasEscapedReturn {
+		list = append(list, "Has a carriage return after a final backslash")
+	}
+	if mixesLineEndings(patch) {
+		list = append(list, "Has mixed line endings")
+	}
 	if hasFarText {
 		list = append(list, "Has text far to the right")
 	}
 	return list
+}
+
+// unterminatedLine matches a file's last line in a patch, if that line has no line ending.
+var unterminatedLine = regexp.MustCompile(`(?m)^.*\n\\.*$`)
+
+// mixesLineEndings reports whether a patch adds a line, and the new file's lines in it end in both CRLF and LF. To a
+// shell, the CR is a part of the last word. For example, "EOF" and a CR do not close a here-document.
+func mixesLineEndings(patch string) bool {
+	var adds, hasCRLF, hasLF bool
+	for line := range strings.Lines(unterminatedLine.ReplaceAllString(patch, "")) {
+		if line[0] != '+' && line[0] != ' ' {
+			continue
+		}
+		adds = adds || line[0] == '+'
+		isCRLF := strings.HasSuffix(line, "\r\n")
+		hasCRLF = hasCRLF || isCRLF
+		hasLF = hasLF || !isCRLF && strings.HasSuffix(line, "\n")
+	}
+	return adds && hasCRLF && hasLF
 }
 
 // imitatesASCII reports whether a character looks like the start of a comment or a string, or like a letter of the

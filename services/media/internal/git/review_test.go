@@ -189,6 +189,7 @@ func TestReview_WarnsOfTextThatRunsOtherwiseThanItReads(t *testing.T) {
 		"hash.sh": "echo done \uFF03 no; echo ran\n", "quote.sh": "echo \u201C; echo ran; \u201D\n",
 		"word.js": "if (is\u0410dmin) run()\n", "backslash.sh": "echo \\ \n  rm -r data\n",
 		"far.sh": "echo done" + strings.Repeat(" ", 300) + "; echo ran\n", "fixed.sh": "echo a # b\n",
+		"return.sh": "echo \\\r\n  rm -r data\r\n", "here.sh": "cat <<EOF\nEOF\r\nexit 1\nEOF\n", "dos.c": "a;\r\nb;",
 		"README.md": "Say \u201Chello\u201D.\n", "comment.go": "// It\u2019s Привет, 你好，été.\nrun(\\\n)\n",
 	})
 	warnings := map[string]string{}
@@ -199,6 +200,7 @@ func TestReview_WarnsOfTextThatRunsOtherwiseThanItReads(t *testing.T) {
 		"space.sh": "Has hidden characters", "braille.sh": "Has hidden characters",
 		"hash.sh": "Has look-alike characters", "quote.sh": "Has look-alike characters",
 		"word.js": "Has look-alike characters", "backslash.sh": "Has a space after a final backslash",
+		"return.sh": "Has a carriage return after a final backslash", "here.sh": "Has mixed line endings", "dos.c": "",
 		"far.sh": "Has text far to the right", "fixed.sh": "", "README.md": "", "comment.go": "",
 	}, warnings)
 }

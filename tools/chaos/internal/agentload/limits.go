@@ -74,7 +74,7 @@ done`
 		return err
 	}
 	update := api.AgentUpdate{Agent: h.agent.PubKey, AgentSettings: h.agent.AgentSettings}
-	update.DailyTokens = used + 1000
+	update.DailyTokens = (used + 1000) / 3 * 4 // the one asker gets three quarters
 	if _, err := api.UpdateAgent.Call(ctx, h.world.alice, update); err != nil {
 		return err
 	}

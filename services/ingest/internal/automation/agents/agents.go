@@ -38,12 +38,6 @@ import (
 // farewellTimeout limits how long the notices of a revoked agent delay its revocation.
 const farewellTimeout = 5 * time.Second
 
-const (
-	today = `(now() AT TIME ZONE 'UTC')::date`
-	// tokensToday is that of hosted agent a.
-	tokensToday = `CASE WHEN a.day = ` + today + ` THEN a.day_tokens ELSE 0 END`
-)
-
 type settingsArgs struct {
 	api.AgentSettings
 	Community tenant.ID

@@ -31,11 +31,12 @@ import (
 const (
 	// approvalTTL is how long the owner has to decide.
 	approvalTTL = time.Hour
-	// maxApprovals limits the cards of one turn.
+	// maxApprovals limits the cards of all attempts at one prompt.
 	maxApprovals = 100
 
-	ofTurn = `
-FROM ingest.turn_approvals WHERE community_id = @community AND agent = @agent AND prompt = @prompt AND turn = @turn`
+	ofPrompt = `
+FROM ingest.turn_approvals WHERE community_id = @community AND agent = @agent AND prompt = @prompt`
+	ofTurn = ofPrompt + ` AND turn = @turn`
 )
 
 type approvalArgs struct {
@@ -47,7 +48,7 @@ var sqlApproval = stmt.Query[approvalArgs, api.TurnApproval](`
 SELECT encode(id, 'hex') AS id, status, result` + ofTurn + ` AND id = @id`)
 
 var sqlCountApprovals = stmt.Query[attempt, int](`
-SELECT count(*)`+ofTurn,
+SELECT count(*)`+ofPrompt,
 	stmt.Uses("turn_approvals_turn"))
 
 type openedConversation struct {
@@ -100,6 +101,7 @@ var (
 	errNotInDestination = fault.New(fault.Restricted, "the agent is not a member of that channel").
 				WithCode(errcode.ChannelMembershipRequired)
 	errDestinationChanged = fault.New(fault.Restricted, "the channel was replaced or opened after the agent asked")
+	errAskerLeft          = fault.New(fault.Restricted, "the person who asked may no longer prompt the agent here")
 	errTooManyApprovals   = fault.New(fault.Restricted,
 		fmt.Sprintf("too many approvals in one turn (maximum %d)", maxApprovals))
 )

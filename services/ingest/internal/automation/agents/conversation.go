@@ -104,7 +104,8 @@ func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Tur
 		ID: token.ID, Token: token.Secret, Channel: t.H, Thread: t.Thread, Prompt: t.ID, Asker: t.Asker,
 		Template: t.Template, Channels: token.Channels, Conversation: t.conversation(), Direct: t.Direct,
 		Instructions: known.Instructions, Attempt: t.Attempts + 1, Continues: known.Continues, Corrects: t.Corrects,
-		Branch: t.branch(), Repositories: repositories, Shared: known.Shared,
+		Branch: t.branch(), Repositories: repositories, Shared: known.Shared, Person: t.Person,
+		WorkedSeconds: t.WorkedSeconds,
 	}
 	if known.MayClone {
 		claimed.Fingerprint = known.Fingerprint

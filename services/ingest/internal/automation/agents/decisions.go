@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,9 +49,13 @@ UPDATE ingest.turn_approvals SET status = @outcome, decision = @outcome, event =
 WHERE community_id = @community AND ref = @ref AND status = 'pending' AND decision = @stored`)
 
 var (
-	// decision is that of approval t, taking expiry into account.
+	// keepsAsker is true while the asker of approval t's turn may still prompt the agent there (P12).
+	keepsAsker = `EXISTS (SELECT FROM ingest.turns_by_key(t.community_id, t.agent, t.prompt) AS asking
+    WHERE ` + credential.KeepsAsker("t.community_id", "asking") + `)`
+
+	// decision is the decision on approval t, taking expiry into account.
 	decision = `CASE WHEN t.decision = 'pending' AND (t.expires_at <= now() OR NOT t.detached AND NOT ` +
-		isLeased("t.turn") + `) THEN 'expired' ELSE t.decision END`
+		isLeased("t.turn") + ` OR NOT ` + keepsAsker + `) THEN 'expired' ELSE t.decision END`
 
 	fromApprovals = `
 FROM ingest.turn_approvals t
@@ -58,6 +63,9 @@ CROSS JOIN ingest.turns_by_key(t.community_id, t.agent, t.prompt) AS turn
 LEFT JOIN ingest.channels_by_id(t.community_id, turn.channel_id) AS ch ON true
 WHERE t.community_id = $1 AND `
 )
+
+var sqlKeepsAsker = stmt.Query2[tenant.ID, nostr.ID, bool](`
+SELECT EXISTS (SELECT FROM ingest.turn_approvals t WHERE t.community_id = $1 AND t.ref = $2 AND ` + keepsAsker + `)`)
 
 type visibleApproval struct {
 	Turn, H, Status string
@@ -146,6 +154,9 @@ func (s *Server) apply(ctx context.Context, community tenant.ID, d *decided) err
 	result, err := s.commit(ctx, community, d.Agent, ev, limits, func(tx *txn.Tx, v policy.Verdict) error {
 		if !d.matchesDestination(tx, ev) {
 			return errDestinationChanged
+		}
+		if keeps, err := sqlKeepsAsker(community, d.Ref).One(ctx, tx.Conn); !keeps {
+			return cmp.Or(err, error(errAskerLeft))
 		}
 		committed = true
 		return record(tx, granted, v.Message)

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -41,6 +42,7 @@ const (
 	notAllowed   notice = "not_allowed"
 	badHandoff   notice = "handoff_not_allowed"
 	overBudget   notice = "over_budget"
+	overShare    notice = "over_share"
 	overHops     notice = "hop_limit"
 	overChain    notice = "chain_budget"
 	tooMany      notice = "too_many_prompts"
@@ -69,6 +71,7 @@ var noticeTexts = map[notice]string{
 	notAllowed:   "You are not allowed to prompt me. Ask my owner to add you.",
 	badHandoff:   "I take handoffs only from agents whose owners may prompt me.",
 	overBudget:   "I have used up my token budget for today. My owner can raise it.",
+	overShare:    "You have used up your share of my token budget for today. My owner can raise the budget.",
 	overHops:     fmt.Sprintf("I stopped, because this request has reached the limit of %d handoffs.", maxHandoffs),
 	overChain:    "I stopped, because this request has used up the token budget for handoffs.",
 	tooMany:      "You have sent me too many prompts. Try again later.",
@@ -92,27 +95,29 @@ type promptArgs struct {
 }
 
 type rights struct {
-	Allowed, CallersAllowed, Spent bool
-	Handoffs, Tokens               int64
+	Allowed, CallersAllowed, Spent, ShareSpent bool
+	Handoffs, Tokens                           int64
 }
 
 // sqlRights returns the rights with @agent of @asker in @channel, of the agents @callers that have handed the
-// work on, and of @chain. A person who has left the channel no longer limits what the turn reads, but could return
-// for the reply. An agent's owner can choose what it says, and so must be allowed too.
+// work on, and of @person and @chain. An agent's owner can choose what it says, and so must be allowed too.
 var sqlRights = stmt.Query[promptArgs, rights](`
-SELECT `+access.MayPrompt("@community", "a", "@asker")+` AND NOT EXISTS (SELECT FROM ingest.channels ch
-        WHERE ch.community_id = @community AND ch.id = @channel
-            AND NOT `+access.SeesChannel("@community", "ch", "@asker")+`) AS allowed,
+SELECT `+credential.MayAsk("@community", "a", "@channel", "@asker")+` AS allowed,
     NOT EXISTS (SELECT FROM unnest(@callers::bytea[]) AS caller (pubkey)
         CROSS JOIN LATERAL (SELECT `+access.OwnerOf("@community", "caller.pubkey")+` AS owner OFFSET 0) AS own
         WHERE caller.pubkey <> ALL (a.prompters) AND `+access.MayPrompt("@community", "a", "own.owner")+` IS NOT TRUE)
         AS callers_allowed,
-    a.daily_tokens > 0 AND `+tokensToday+` >= a.daily_tokens AS spent, chain.handoffs, chain.tokens
+    `+isBudgetSpent+` AS spent, `+isShareSpent("@person::bytea")+` AS share_spent, chain.handoffs, chain.tokens
 FROM ingest.hosted_agents a, (
     SELECT count(*) FILTER (WHERE prompt <> chain) AS handoffs, coalesce(sum(all_tokens), 0)::bigint AS tokens
     FROM ingest.turns WHERE chain = @chain AND community_id = @community) AS chain
 WHERE a.community_id = @community AND a.pubkey = @agent`,
 	stmt.Uses("turns_chain"))
+
+// sqlPerson returns the key by which the limits count the prompts of $2. A provisional attestation counts too,
+// because it can be all that admits the key.
+var sqlPerson = stmt.Query2[tenant.ID, nostr.PubKey, nostr.PubKey](`
+SELECT coalesce((SELECT owner FROM ingest.agents WHERE community_id = $1 AND pubkey = $2), $2)`)
 
 type recentPrompts struct {
 	Hourly, Waiting, Refusals int
@@ -120,7 +125,7 @@ type recentPrompts struct {
 	Queued                    bool
 }
 
-// sqlRecent counts the recent prompts of @asker to @agent. Also returns the notices that @thread has had, and
+// sqlRecent counts the recent prompts of @person to @agent. Also returns the notices that @thread has had, and
 // whether a handoff in @chain is waiting.
 var sqlRecent = stmt.Query[promptArgs, recentPrompts](`
 SELECT count(*) AS hourly, count(*) FILTER (WHERE state = 'open') AS waiting,
@@ -129,8 +134,8 @@ SELECT count(*) AS hourly, count(*) FILTER (WHERE state = 'open') AS waiting,
         AND (chain = prompt OR chain = @chain)), '{}') AS told,
     count(*) FILTER (WHERE chain = @chain AND state = 'open' AND attempts = 0) > 0 AS queued
 FROM ingest.turns
-WHERE asker = @asker AND community_id = @community AND agent = @agent AND created_at > now() - interval '1 hour'`,
-	stmt.Uses("turns_pkey", "turns_asker"))
+WHERE person = @person AND community_id = @community AND agent = @agent AND created_at > now() - interval '1 hour'`,
+	stmt.Uses("turns_pkey", "turns_person"))
 
 type insertTurnArgs struct {
 	promptArgs
@@ -140,9 +145,10 @@ type insertTurnArgs struct {
 
 var sqlInsertTurn = stmt.Exec[insertTurnArgs](`
 INSERT INTO ingest.turns
-    (community_id, agent, prompt, channel_id, thread, asker, template, chain, callers, origin, notice, corrects, state)
-VALUES (@community, @agent, @id, @channel, @thread, @asker, @template, @chain, coalesce(@callers::bytea[], '{}'),
-    @origin, @notice, @corrects, CASE @notice WHEN '' THEN 'open' ELSE 'ending' END)
+    (community_id, agent, prompt, channel_id, thread, asker, person, template, chain, callers, origin, notice, corrects,
+    state)
+VALUES (@community, @agent, @id, @channel, @thread, @asker, @person, @template, @chain,
+    coalesce(@callers::bytea[], '{}'), @origin, @notice, @corrects, CASE @notice WHEN '' THEN 'open' ELSE 'ending' END)
 ON CONFLICT DO NOTHING`)
 
 // prompt is a message that addresses an agent.
@@ -152,6 +158,8 @@ type prompt struct {
 	Agent, Asker      nostr.PubKey
 	Callers           []nostr.PubKey
 	Template          string
+	// Person is as in api.Turn. enqueue sets it.
+	Person nostr.PubKey
 	// Origin is that of the message.
 	Origin origin.Origin
 	// implicit is set if the message only follows the agent's. A refusal is then not told.
@@ -171,6 +179,8 @@ func (p *prompt) refusal(ctx context.Context, r txn.Reader, isNew bool) (notice,
 		return badHandoff, nil
 	case found.Spent:
 		return overBudget, nil
+	case found.ShareSpent:
+		return overShare, nil
 	case isHandoff && isNew && found.Handoffs >= maxHandoffs:
 		return overHops, nil
 	case isHandoff && found.Tokens >= maxChainTokens:
@@ -181,6 +191,9 @@ func (p *prompt) refusal(ctx context.Context, r txn.Reader, isNew bool) (notice,
 
 // enqueue adds a turn for p, or one that only tells why there is none.
 func (s *Server) enqueue(ctx context.Context, tx *txn.Tx, p prompt) error {
+	if err := sqlPerson(tx.Community, p.Asker).Scan(ctx, tx.Conn, &p.Person); err != nil {
+		return fmt.Errorf("read the asker's owner: %w", err)
+	}
 	reason, err := p.refusal(ctx, tx.Reader, true)
 	if errors.Is(err, pgx.ErrNoRows) { // the agent was revoked
 		return nil

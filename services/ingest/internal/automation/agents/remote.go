@@ -1,8 +1,15 @@
 package agents
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
+	"fmt"
+	"path"
+	"strconv"
+	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/access"
@@ -27,7 +34,21 @@ SELECT ` + access.MayPush("@community", "@channel", "@asker") + `
     AND ` + access.MayPush("@community", "@channel", "@agent") + `
     AND EXISTS (SELECT FROM ingest.channels_by_id(@community, @channel) WHERE archived_at IS NULL)`)
 
+// sqlStartPush counts a push of turn $2, and remembers its digest $3. It changes no row beyond the limit.
+var sqlStartPush = stmt.Exec3[tenant.ID, string, string](`
+UPDATE ingest.turns SET pushes = pushes + 1, open_pushes = array_append(open_pushes, $3)
+WHERE community_id = $1 AND id = $2 AND pushes < ` + strconv.Itoa(api.MaxRemotePushes))
+
+// sqlConfirmPush changes no row unless turn $2 has started the push with the digest $3.
+var sqlConfirmPush = stmt.Exec3[tenant.ID, string, string](`
+UPDATE ingest.turns SET open_pushes = array_remove(open_pushes, $3)
+WHERE community_id = $1 AND id = $2 AND $3 = ANY (open_pushes)`)
+
 var (
+	errUnknownPush   = fault.New(fault.Restricted, "this turn has not started that push, or has already reported it")
+	errOtherBranch   = fault.New(fault.Restricted, "a turn can push only its thread's branch")
+	errTooManyPushes = fault.New(fault.Restricted,
+		fmt.Sprintf("an agent can push %d times for one prompt", api.MaxRemotePushes))
 	errMayNotFetch = fault.New(fault.Restricted, "this turn may no longer use its channel's repositories")
 	errMayNotPush  = fault.New(fault.Restricted, "the person who asked may not push here, or the agent may not; "+
 		"both must be members of the channel, and neither a guest nor timed out")
@@ -39,24 +60,45 @@ func (s *Server) useRemote(ctx context.Context, c httpapi.Caller, in api.RemoteU
 		if err != nil {
 			return err
 		}
-		if in.Push != nil && in.Push.Accepted { // the turn may have ended since it was allowed to push
-			t.auditPush(tx, audit.RepositoryPushed, in.Push)
-			return nil
+		if in.Push != nil && in.Push.Accepted {
+			return t.confirmPush(ctx, tx, in.Push)
 		}
 		if err := t.checkFetch(ctx, tx, in.Fingerprint); err != nil || in.Push == nil {
 			return err
 		}
-		mayPush, err := sqlMayPush(promptArgs{Community: tx.Community, prompt: t.prompt}).One(ctx, tx.Conn)
-		if err != nil {
-			return err
-		}
-		if !mayPush {
-			return errMayNotPush
-		}
-		t.auditPush(tx, audit.RepositoryPushStarted, in.Push)
-		return nil
+		return t.startPush(ctx, tx, in.Push)
 	})
 	return api.Empty{}, err
+}
+
+// startPush counts and audits a push, or returns the reason why t may not send it.
+func (t *turn) startPush(ctx context.Context, tx *txn.Tx, push *api.RemotePush) error {
+	if !strings.HasSuffix(push.Branch, path.Base(t.branch())) { // the agent's owner chooses the prefix
+		return errOtherBranch
+	}
+	if mayPush, err := sqlMayPush(promptArgs{Community: tx.Community, prompt: t.prompt}).One(ctx, tx.Conn); !mayPush {
+		return cmp.Or(err, error(errMayNotPush))
+	}
+	if tag, err := sqlStartPush(tx.Community, t.Credential, digestOf(push)).Exec(ctx, tx.Conn); tag.RowsAffected() == 0 {
+		return cmp.Or(err, error(errTooManyPushes))
+	}
+	t.auditPush(tx, audit.RepositoryPushStarted, push)
+	return nil
+}
+
+// confirmPush audits that the host has accepted a push. Stopping a turn must not hide its push, so t need not be
+// running. The entry names the asker, so it must repeat a push that startPush has allowed.
+func (t *turn) confirmPush(ctx context.Context, tx *txn.Tx, push *api.RemotePush) error {
+	if tag, err := sqlConfirmPush(tx.Community, t.Credential, digestOf(push)).Exec(ctx, tx.Conn); tag.RowsAffected() == 0 {
+		return cmp.Or(err, error(errUnknownPush))
+	}
+	t.auditPush(tx, audit.RepositoryPushed, push)
+	return nil
+}
+
+func digestOf(push *api.RemotePush) string {
+	sum := sha256.Sum256([]byte(push.Repository + " " + push.Branch + " " + push.Commit))
+	return hex.EncodeToString(sum[:16])
 }
 
 // checkFetch returns an error unless t may read what is granted to a fingerprint. From then on, each renewal checks

@@ -26,8 +26,6 @@ import (
 )
 
 const (
-	// maxReportedTokens keeps a harness's figures from overflowing the sums.
-	maxReportedTokens = 1 << 32
 	// maxTurnTime is the age at which a credential ends, however often its turn is renewed.
 	maxTurnTime = 4 * time.Hour
 	// maxReplyBytes is the size at which a reply is cut.
@@ -35,6 +33,8 @@ const (
 
 	// isShared is true if others than its owner may prompt the hosted agent a.
 	isShared = `(a.anyone OR a.prompters <> '{}')`
+	// personOfTurn is the key by which the limits count the turn t.
+	personOfTurn = `coalesce(t.person, t.asker)`
 )
 
 // selectTurns starts a query for the turns t of a community, with their channels ch. A condition must follow.
@@ -42,6 +42,7 @@ func selectTurns(community string) string {
 	return `
 SELECT t.community_id AS community, t.agent, t.prompt AS id, t.channel_id AS channel, t.thread, t.asker, t.template,
     t.chain, t.callers, t.origin, t.state, t.notice, coalesce(t.id, '') AS credential, t.attempts, t.corrects,
+    ` + personOfTurn + ` AS person, t.worked_seconds,
     t.progress, t.earlier_progress AS earlier, ` + isLeased("t.id") + ` AS leased, ` + isWaiting + ` AS waiting,
     ` + access.OwnerOf(community, "t.agent") + ` AS owner, coalesce(ch.h, '') AS h,
     coalesce(ch.type = 'forum', false) AS forum, coalesce(ch.type = 'dm', false) AS direct,
@@ -60,29 +61,29 @@ var sqlTurn = stmt.Query2[tenant.ID, string, *turn](
 	stmt.Uses("turn_approvals_turn"))
 
 // sqlNextTurn returns a turn of agent $2 in a conversation where it has none running, unless it is working on
-// maxRunning turns. Those that wait for an approval count only toward four times that limit, of which one asker can
-// have half. A shared agent works on at most $3 turns for one asker. An asker has more once their waits end, but those
-// are queued in the harness and do not count. The result is the oldest turn of the asker who has the fewest running,
-// and then of the one who has gone longest without a start (P13).
+// maxRunning turns. Those that wait for an approval count only toward four times that limit, of which one person can
+// have half. A shared agent works on at most $3 turns for one person. A person has more once their waits end, but
+// those are queued in the harness and do not count. The result is the oldest turn of the person who has the fewest
+// running, and then of the person who has gone longest without a start (P13).
 var sqlNextTurn = stmt.Query3[tenant.ID, nostr.PubKey, int, *turn](`
 WITH running AS MATERIALIZED (
-    SELECT channel_id, thread, asker, `+isWaiting+` AS waiting FROM ingest.turns t
+    SELECT channel_id, thread, `+personOfTurn+` AS person, `+isWaiting+` AS waiting FROM ingest.turns t
     WHERE community_id = $1 AND agent = $2 AND state = 'open' AND `+isLeased("t.id")+`)`+selectTurns("$1")+`
     t.agent = $2 AND t.state = 'open'
     AND NOT EXISTS (SELECT FROM running r WHERE r.channel_id = t.channel_id AND (r.thread = t.thread OR ch.type = 'dm'))
     AND (SELECT count(*) < `+strconv.Itoa(4*maxRunning)+` FROM running)
     AND (SELECT coalesce(sum(working), 0) < `+strconv.Itoa(maxRunning)+`
-        FROM (SELECT least(count(*), $3) AS working FROM running WHERE NOT waiting GROUP BY asker) AS askers)
+        FROM (SELECT least(count(*), $3) AS working FROM running WHERE NOT waiting GROUP BY person) AS people)
     AND (SELECT count(*) < `+strconv.Itoa(2*maxRunning)+` AND count(*) FILTER (WHERE NOT waiting) < (
         SELECT CASE WHEN `+isShared+` THEN $3 ELSE `+strconv.Itoa(maxRunning)+` END FROM ingest.hosted_agents a
-        WHERE a.community_id = $1 AND a.pubkey = $2) FROM running r WHERE r.asker = t.asker)
-ORDER BY (SELECT count(*) FROM running r WHERE r.asker = t.asker),
-    (SELECT max(p.started_at) FROM ingest.turns p WHERE p.asker = t.asker AND p.community_id = $1
+        WHERE a.community_id = $1 AND a.pubkey = $2) FROM running r WHERE r.person = `+personOfTurn+`)
+ORDER BY (SELECT count(*) FROM running r WHERE r.person = `+personOfTurn+`),
+    (SELECT max(p.started_at) FROM ingest.turns p WHERE p.person = `+personOfTurn+` AND p.community_id = $1
         AND p.created_at > t.created_at - interval '1 hour' AND p.agent = $2) NULLS FIRST,
     t.created_at
-LIMIT 1`, stmt.Uses("turns_pkey", "turns_unfinished", "turns_asker", "turn_approvals_turn"))
+LIMIT 1`, stmt.Uses("turns_pkey", "turns_unfinished", "turns_person", "turn_approvals_turn"))
 
-// askersShare returns the number of turns that a harness works on for one asker, so that a colleague finds a slot.
+// askersShare returns the number of turns that a harness works on for one person, so that a colleague finds a slot.
 func askersShare(host api.AgentHost) int {
 	if host.MaxTurns <= 0 { // the harness does not say
 		return maxRunning
@@ -116,18 +117,8 @@ var sqlExtendLease = stmt.Exec[extendLeaseArgs](`
 UPDATE ingest.credentials SET expires_at = least(now() + @lease::interval, created_at + @max_age::interval)
 WHERE community_id = @community AND id = @turn AND expires_at > now()`)
 
-// sqlCharge raises the tokens of turn $2 to $3, and returns the increase.
-var sqlCharge = stmt.Query3[tenant.ID, string, int64, int64](`
-WITH charged AS (
-    UPDATE ingest.turns t SET tokens = $3, all_tokens = t.all_tokens + $3 - t.tokens
-    FROM (SELECT tokens FROM ingest.turns WHERE community_id = $1 AND id = $2 FOR NO KEY UPDATE) AS old
-    WHERE t.community_id = $1 AND t.id = $2 AND old.tokens < $3
-    RETURNING t.agent, $3 - old.tokens AS added
-), total AS (
-    UPDATE ingest.hosted_agents a SET day_tokens = ` + tokensToday + ` + charged.added, day = ` + today + `,
-        total_tokens = a.total_tokens + charged.added
-    FROM charged WHERE a.community_id = $1 AND a.pubkey = (SELECT agent FROM charged))
-SELECT coalesce((SELECT added FROM charged), 0)`)
+var sqlRecordWork = stmt.Exec3[tenant.ID, string, int32](`
+UPDATE ingest.turns SET worked_seconds = $3 WHERE community_id = $1 AND id = $2 AND worked_seconds < $3`)
 
 type endTurnArgs struct {
 	attempt
@@ -177,6 +168,8 @@ type turn struct {
 	Attempts   int
 	Leased     bool
 	Owner      nostr.PubKey
+	// WorkedSeconds covers all attempts.
+	WorkedSeconds int32
 	// H is empty if the channel was deleted.
 	H                       string
 	Forum, PreviousRequired bool
@@ -318,15 +311,6 @@ func (s *Server) start(ctx context.Context, tx *txn.Tx, runner string, share int
 	return t.begin(ctx, tx, token)
 }
 
-// charge records that t has used a number of the model's tokens so far.
-func (s *Server) charge(ctx context.Context, r txn.Reader, t *turn, used int64) error {
-	added, err := sqlCharge(r.Community, t.Credential, clamp(used)).One(ctx, r.Conn)
-	s.ModelTokens.Add(ctx, added)
-	return err
-}
-
-func clamp(used int64) int64 { return min(max(used, 0), maxReportedTokens) }
-
 func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal) (out api.TurnOrder, err error) {
 	var t *turn
 	var reason notice
@@ -335,6 +319,9 @@ func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal
 			return err
 		}
 		if err := s.charge(ctx, r, t, in.Tokens); err != nil || !t.isRunning() {
+			return err
+		}
+		if _, err := sqlRecordWork(r.Community, t.Credential, in.WorkedSeconds).Exec(ctx, r.Conn); err != nil {
 			return err
 		}
 		lease := extendLeaseArgs{attempt: t.attempt(), Lease: api.TurnLease, MaxAge: maxTurnTime}

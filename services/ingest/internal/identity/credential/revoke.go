@@ -36,9 +36,18 @@ type revokedRow struct {
 	Agents   []nostr.PubKey
 }
 
-// sqlRevoke ends the credentials that a Selection describes, their descendants, and the turns that they or their
-// workflows prompted.
-// A session that has signed out may have no row left, so a selection of all finds its turns by their origin alone.
+// hasRevokedOrigin is true for a turn that the credentials in sqlRevoke, or their workflows, prompted. A session that
+// has signed out may have no row left, so a selection of all finds its turns by their origin alone.
+const hasRevokedOrigin = `(split_part(origin, ':', 2) IN (SELECT id FROM revoked)
+    OR NOT @by_provider AND origin LIKE ANY (ARRAY(
+        SELECT '%workflow:' || d.id || '%' FROM workflow.definitions d
+        WHERE d.owner = @issuer AND d.community_id = @community AND d.made_by IS NOT NULL
+            AND array_position(ARRAY(SELECT id FROM revoked), d.made_by) > 0))
+    OR @id = '' AND @sid = '' AND split_part(origin, ':', 2) <> @except
+        AND split_part(origin, ' ', 1) LIKE 'session:%:' || encode(@issuer, 'hex'))`
+
+// sqlRevoke revokes the credentials that a Selection describes and their descendants. It stops the turns that they
+// prompted, and lets the approvals expire that such turns have left behind.
 var sqlRevoke = stmt.Query[revokeArgs, revokedRow](`
 WITH RECURSIVE own AS MATERIALIZED (
     SELECT id, kind, agents, parent, sid FROM ingest.credentials
@@ -57,17 +66,14 @@ WITH RECURSIVE own AS MATERIALIZED (
         AND array_position(ARRAY(SELECT id FROM revoked WHERE NOT (@by_provider AND kind = 'session')), id) > 0
 ), stopped AS (
     UPDATE ingest.turns SET state = 'ending', notice = 'stopped', template = ''
-    WHERE asker = @issuer AND community_id = @community AND state = 'open'
-        AND (split_part(origin, ':', 2) IN (SELECT id FROM revoked)
-            OR NOT @by_provider AND origin LIKE ANY (ARRAY(
-                SELECT '%workflow:' || d.id || '%' FROM workflow.definitions d
-                WHERE d.owner = @issuer AND d.community_id = @community AND d.made_by IS NOT NULL
-                    AND array_position(ARRAY(SELECT id FROM revoked), d.made_by) > 0))
-            OR @id = '' AND @sid = '' AND split_part(origin, ':', 2) <> @except
-                AND split_part(origin, ' ', 1) LIKE 'session:%:' || encode(@issuer, 'hex'))
+    WHERE asker = @issuer AND community_id = @community AND state = 'open' AND `+hasRevokedOrigin+`
+), withdrawn AS (
+    UPDATE ingest.turn_approvals a SET detached = false
+    WHERE a.community_id = @community AND a.status = 'pending' AND a.detached AND EXISTS (
+        SELECT FROM ingest.turns_by_key(@community, a.agent, a.prompt) WHERE asker = @issuer AND `+hasRevokedOrigin+`)
 )
 SELECT id, kind, agents FROM revoked`,
-	stmt.Uses("credentials_issuer", "turns_asker", "definitions_maker"))
+	stmt.Uses("credentials_issuer", "turns_asker", "definitions_maker", "turn_approvals_pending"))
 
 // Selection narrows the credentials that Revoke ends. The zero value selects all.
 type Selection struct {

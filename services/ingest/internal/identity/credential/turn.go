@@ -47,6 +47,22 @@ WHERE own.community_id = ` + community + ` AND own.id = ` + thread + `
 ORDER BY other.id <> own.id, other.id`
 }
 
+// MayAsk returns a SQL condition that is true if agent, the alias of a row of ingest.hosted_agents, may work for the
+// key asker in the channel with the given surrogate key. A person who has left the channel no longer limits what the
+// turn reads, but could return for the reply.
+func MayAsk(community, agent, channel, asker string) string {
+	return `(` + access.MayPrompt(community, agent, asker) + ` AND NOT EXISTS (
+        SELECT FROM ingest.channels_by_id(` + community + `, ` + channel + `) AS asked_in
+        WHERE NOT ` + access.SeesChannel(community, "asked_in", asker) + `))`
+}
+
+// KeepsAsker returns a SQL condition that is true if [MayAsk] still holds for turn, the alias of a row of
+// ingest.turns.
+func KeepsAsker(community, turn string) string {
+	return `EXISTS (SELECT FROM ingest.hosted_agents_by_pubkey(` + community + `, ` + turn + `.agent) AS asked
+    WHERE ` + MayAsk(community, "asked", turn+".channel_id", turn+".asker") + `)`
+}
+
 // keepsRepositories is true if all readers of the thread may still clone each repository that the row turn of
 // ingest.turns began with, in community $1. That includes those on a Git host.
 var keepsRepositories = `NOT EXISTS (SELECT FROM unnest(turn.repositories) AS granted (name) WHERE (
@@ -76,8 +92,8 @@ type turnRow struct {
 	// Channels are those that the turn can still read, and Granted is the number that it began with.
 	Channels []string
 	Granted  int
-	// Clones is false if the turn has lost a repository.
-	Clones bool
+	// Clones is false if the turn has lost a repository, and Asked if its asker may no longer prompt it.
+	Clones, Asked bool
 	// Origin is that of the prompt.
 	Origin origin.Origin
 	Asker  nostr.PubKey
@@ -87,7 +103,7 @@ type turnRow struct {
 var sqlTurnChannels = stmt.Query2[tenant.ID, string, turnRow](`
 SELECT ARRAY(SELECT h FROM (`+audienceChannels("$1", "turn.agent", "turn.channel_id")+`) AS q
     WHERE q.id = ANY (t.channel_ids)) AS channels, cardinality(t.channel_ids) AS granted, turn.origin, turn.asker,
-    `+keepsRepositories+` AS clones
+    `+keepsRepositories+` AS clones, `+KeepsAsker("$1", "turn")+` AS asked
 FROM ingest.credentials t
 JOIN ingest.turns turn ON turn.community_id = $1 AND turn.id = $2 AND turn.agent IS NOT DISTINCT FROM t.issuer
     AND turn.state = 'open'
@@ -125,8 +141,8 @@ SELECT (SELECT t.asker FROM ingest.turns t
 var errHiddenFile = fault.New(fault.Invalid,
 	"this credential can share only the files that it uploaded, and those that it can read in its channels")
 
-// ErrLostChannel means that a turn may no longer read one of its channels or repositories. The turn must then
-// write nothing, because the model could repeat what it has already read there.
+// ErrLostChannel means that a turn may no longer read one of its channels or repositories, or that its asker
+// has lost access. The turn must then write nothing, because the model could repeat what it has already read.
 var ErrLostChannel = fault.Wrap(fault.AuthRequired, "the turn has lost access to a channel", ErrEnded).
 	WithCode(errcode.CredentialEnded)
 
@@ -144,7 +160,7 @@ func readTurn(ctx context.Context, r txn.Reader, id string) (turnRow, error) {
 		return turnRow{}, ErrEnded
 	case err != nil:
 		return turnRow{}, err
-	case len(turn.Channels) == 0, len(turn.Channels) < turn.Granted, !turn.Clones:
+	case len(turn.Channels) == 0, len(turn.Channels) < turn.Granted, !turn.Clones, !turn.Asked:
 		return turnRow{}, ErrLostChannel
 	}
 	return turn, nil
