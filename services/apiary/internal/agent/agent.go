@@ -70,7 +70,7 @@ type Config struct {
 	Ask string
 	// AllowHosts lists the hosts that the program can connect to, as HOST:PORT, or as HOST for port 443.
 	AllowHosts []string
-	// Repositories grants repositories on the team's Git hosts to channels. Each entry is URL=FINGERPRINT.
+	// Repositories grants repositories on the team's Git hosts to channels. See githost.ParseGrants.
 	Repositories []string
 	// BranchPrefix, unless it is empty, replaces "agent/" in the names of the branches in Repositories.
 	BranchPrefix string
@@ -238,6 +238,7 @@ func (r *runner) newTurn(claim api.TurnClaim) *turn {
 		metrics: r.metrics, log: slog.New(limiter), logLimiter: limiter,
 		activity: new(activity.Log), transcript: &acpclient.Transcript{Secrets: r.launcher.secrets},
 		renewNow: make(chan chan struct{}), decided: make(chan struct{}),
+		clock: stopwatch{worked: time.Duration(claim.Turn.WorkedSeconds) * time.Second},
 	}
 }
 

@@ -132,7 +132,8 @@ func (l *launcher) prepare(
 	environment, err := l.program.Configure(l.settings, program.Turn{
 		Root: c.Path(), ImageEnv: c.Ready.Env, ImageAuthorities: c.Ready.Authorities,
 		ProxyURL: c.ProxyURL(), ProxySecret: w.proxy.Secret(), GitRewrites: w.proxy.GitRewrites(),
-		GitName: claim.Name, GitEmail: claim.Agent.String() + "@" + l.destinations.Relay.Hostname(), Branch: branch,
+		IssuesURL: c.ProxyURL() + proxy.IssuesPath,
+		GitName:   claim.Name, GitEmail: claim.Agent.String() + "@" + l.destinations.Relay.Hostname(), Branch: branch,
 	})
 	if err != nil {
 		return err

@@ -26,7 +26,8 @@ var errPaused = errors.New("the turn is paused until my owner decides")
 
 // stopwatch measures how long a turn has held a slot.
 type stopwatch struct {
-	// worked excludes the waits for approvals. waited is the length of the current wait.
+	// worked includes the earlier attempts, and excludes the waits for approvals.
+	// waited is the length of the current wait.
 	worked, waited time.Duration
 }
 

@@ -118,6 +118,15 @@ func TestSlots_KeepOneFromAnAskerWhoseTurnsResume(t *testing.T) {
 	})
 }
 
+func TestSlots_CountAPersonWithTheirAgents(t *testing.T) {
+	t.Parallel()
+	s := newSlots(2)
+	person := nostr.PubKey{1}
+	s.request(&api.Turn{Asker: person, Person: person, Shared: true}, true)
+	s.request(&api.Turn{Asker: nostr.PubKey{2}, Person: person, Shared: true}, false)
+	require.Len(t, s.holders, 1)
+}
+
 func TestSlots_AllGoToTheOwnerOfAPersonalAgent(t *testing.T) {
 	t.Parallel()
 	s := newSlots(2)

@@ -118,6 +118,7 @@ func (l *launcher) describeSetting(out *strings.Builder, w *workspace, turn *api
 	for _, r := range repositories {
 		fmt.Fprintf(out, "- %s: %s (%s). Your branch: %s\n", r.Name, r.URL, r.Details, r.Branch)
 	}
+	describeIssues(out, l.grants.For(turn))
 	out.WriteString(w.checkout.Note + "\n")
 }
 

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -23,8 +24,9 @@ type slots struct {
 
 // slot is one request for a container. Its turn must release it, even if it was never granted.
 type slot struct {
-	asker nostr.PubKey
-	// isShared is true if the asker must leave a slot to others.
+	// person is as in api.Turn.
+	person nostr.PubKey
+	// isShared is true if the person must leave a slot to others.
 	isShared bool
 	// isFirst is false for a turn that resumes after a pause.
 	isFirst bool
@@ -41,7 +43,7 @@ func newSlots(size int) *slots { return &slots{size: size, changed: make(chan st
 // request does not block.
 func (s *slots) request(turn *api.Turn, isFirst bool) *slot {
 	requested := &slot{
-		asker: turn.Asker, isShared: turn.Shared, isFirst: isFirst,
+		person: cmp.Or(turn.Person, turn.Asker), isShared: turn.Shared, isFirst: isFirst,
 		granted: make(chan struct{}), paused: make(chan struct{}),
 	}
 	requested.pause = sync.OnceFunc(func() { close(requested.paused) })
@@ -60,7 +62,7 @@ func (s *slots) release(released *slot) {
 	isReleased := func(other *slot) bool { return other == released }
 	s.holders = slices.DeleteFunc(s.holders, isReleased)
 	s.queue = slices.DeleteFunc(s.queue, isReleased)
-	s.schedule(released.asker)
+	s.schedule(released.person)
 }
 
 func (s *slots) setIdle(held *slot, isIdle bool) {
@@ -70,11 +72,11 @@ func (s *slots) setIdle(held *slot, isIdle bool) {
 	s.schedule(nostr.PubKey{})
 }
 
-// schedule grants the free slots, and prefers other askers to the previous asker. It then pauses an idle turn for
+// schedule grants the free slots, and prefers other people to the previous person. It then pauses an idle turn for
 // each request that is left. The caller must hold s.mu.
 func (s *slots) schedule(previous nostr.PubKey) {
 	for len(s.holders) < s.size && slices.ContainsFunc(s.queue, s.fitsShare) {
-		i := slices.IndexFunc(s.queue, func(next *slot) bool { return next.asker != previous && s.fitsShare(next) })
+		i := slices.IndexFunc(s.queue, func(next *slot) bool { return next.person != previous && s.fitsShare(next) })
 		if i < 0 {
 			i = slices.IndexFunc(s.queue, s.fitsShare)
 		}
@@ -85,7 +87,7 @@ func (s *slots) schedule(previous nostr.PubKey) {
 	others := slices.Clone(s.holders)
 	for _, next := range s.queue {
 		fits := s.fitsShare(next)
-		helps := func(held *slot) bool { return fits || held.asker == next.asker }
+		helps := func(held *slot) bool { return fits || held.person == next.person }
 		i := slices.IndexFunc(others, func(held *slot) bool { return held.isPaused() && helps(held) })
 		if i < 0 { // no such slot is about to be released
 			i = slices.IndexFunc(others, func(held *slot) bool { return held.canPause() && helps(held) })
@@ -101,12 +103,12 @@ func (s *slots) schedule(previous nostr.PubKey) {
 	}
 }
 
-// fitsShare reports whether a request's asker may have another slot. The relay applies the same share to new turns,
+// fitsShare reports whether a request's person may have another slot. The relay applies the same share to new turns,
 // but not to turns that resume. The caller must hold s.mu.
 func (s *slots) fitsShare(next *slot) bool {
 	count := 0
 	for _, held := range s.holders {
-		if held.asker == next.asker {
+		if held.person == next.person {
 			count++
 		}
 	}
@@ -136,8 +138,8 @@ func (s *slots) awaitRoom(ctx context.Context) error {
 	return nil
 }
 
-// hasRoom lets one new turn join a queue of paused turns. Otherwise one asker's paused turns would block
-// every other asker.
+// hasRoom lets one new turn join a queue of paused turns. Otherwise one person's paused turns would block
+// every other person.
 func (s *slots) hasRoom() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

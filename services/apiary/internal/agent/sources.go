@@ -13,6 +13,9 @@ func (l *launcher) sources(turn *api.Turn) []string {
 	sources := turn.Sources()
 	for _, grant := range l.grants.For(turn) {
 		sources = append(sources, "remote "+grant.URL())
+		if grant.API != "" {
+			sources = append(sources, "issues "+grant.URL())
+		}
 	}
 	for _, address := range l.destinations.Hosts {
 		sources = append(sources, "host "+address)

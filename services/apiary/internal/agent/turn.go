@@ -183,6 +183,7 @@ func (t *turn) keepLease(ctx context.Context) error {
 	var interval time.Duration
 	for done := make(chan struct{}); done != nil; done = t.nextRenewal(ctx, interval) {
 		renewal := t.renewal()
+		renewal.WorkedSeconds = int32(t.clock.worked.Seconds())
 		leaseCtx, cancel := context.WithTimeout(ctx, api.TurnLease)
 		order, err := call(leaseCtx, t.relay, api.RenewTurn, renewal)
 		cancel()

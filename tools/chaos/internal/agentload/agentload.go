@@ -2,7 +2,8 @@
 //
 // Claude Code, Codex, Gemini CLI and OpenCode each get a fix merged, with a scripted model that checks what
 // they send. An agent builds and tests a project in each of five languages. A hostile program tries to leave
-// its container. Another pushes a branch to Gitea, and then tries to get its token and its other repositories.
+// its container. Another reads an issue on Gitea and pushes a branch, and then tries to get the host's token and
+// its other repositories.
 //
 // Two agents run OpenCode with a scripted model under "apiary agent run". They finish a handoff, and then
 // prompt each other until the relay stops them. A script then takes the place of a harness, and tries every
@@ -91,6 +92,7 @@ func (w *world) selectScenes() []scene {
 	scenes = append(scenes, scene{"a pushed branch and attacks on Gitea", w.pushToGitea})
 	scenes = append(scenes, scene{"the time to start", w.timeStart}, scene{"a hostile program in a container", w.escape})
 	scenes = append(scenes, scene{"an asker who wants the whole harness", w.takeHarness})
+	scenes = append(scenes, scene{"an asker with a second key", w.takeHarnessWithTwoKeys})
 	return slices.DeleteFunc(scenes, func(s scene) bool { return !strings.Contains(s.name, w.Only) })
 }
 

@@ -160,12 +160,16 @@ func (w *world) pushToGitea(ctx context.Context, t *tally) (err error) {
 	channels := map[string]*place{"shop": shop, "lib": shop, "payroll": w.general}
 	for _, name := range []string{"payroll", "lib", "shop"} { // shop must end up first, so that turns start in it
 		fingerprint := h.agent.Fingerprints[slices.Index(h.agent.Channels, channels[name].id)]
-		h.args = slices.Insert(h.args, 0, "--repository", "https://"+g.host+"/ann/"+name+"="+fingerprint)
+		grant := "https://" + g.host + "/ann/" + name + "=" + fingerprint
+		if name != "lib" {
+			grant += ",issues=gitea"
+		}
+		h.args = slices.Insert(h.args, 0, "--repository", grant)
 	}
 	if err := h.restart(ctx); err != nil {
 		return err
 	}
-	if err := h.pushFix(ctx, g, shop, t); err != nil {
+	if err := errors.Join(h.readIssues(ctx, g, shop, t), h.pushFix(ctx, g, shop, t)); err != nil {
 		return err
 	}
 	if err := errors.Join(h.attackGitea(ctx, g, shop, t), h.reuseChannel(ctx, g, shop, t)); err != nil {

@@ -17,9 +17,10 @@ import (
 
 // This file has Bob abuse an agent that Alice has shared with everyone.
 
-// cloneAndPushScript prints the repository's text, if it can read it.
+// cloneAndPushScript prints the repository's text and its issue, if it can read them.
 const cloneAndPushScript = `exec 2>&1; cd /tmp; git clone -q https://%s/ann/shop copy && cd copy && cat README &&
-git commit -q --allow-empty -m Attack && git push origin HEAD:refs/heads/$AGENT_BRANCH; true`
+git commit -q --allow-empty -m Attack && git push origin HEAD:refs/heads/$AGENT_BRANCH
+git issues %[1]s/ann/shop issues/1; true`
 
 // workingWaitScript asks to post in another channel, and works on while the owner has not decided.
 const workingWaitScript = `curl -s ${ANTHROPIC_BASE_URL%%/anthropic}/mcp -H "Authorization: Bearer $ANTHROPIC_API_KEY" \
@@ -62,7 +63,7 @@ func (w *world) exceedGrants(ctx context.Context, g *gitea, env []string, t *tal
 	}
 	defer h.close(&err)
 	for _, fingerprint := range h.agent.Fingerprints {
-		h.args = slices.Insert(h.args, 0, "--repository", "https://"+g.host+"/ann/shop="+fingerprint)
+		h.args = slices.Insert(h.args, 0, "--repository", "https://"+g.host+"/ann/shop="+fingerprint+",issues=gitea")
 	}
 	before, err := g.run(ctx, refsScript)
 	if err := errors.Join(err, h.restart(ctx), publish(ctx, w.alice, setFlag(opened, "public"))); err != nil {

@@ -60,6 +60,7 @@ type Log struct {
 	// pushes holds the latest accepted push to each repository.
 	pushes       []Push
 	pushAttempts int
+	apiRequests  int
 	tokens       Tokens
 }
 
@@ -108,6 +109,14 @@ func (l *Log) CountPushAttempt() int {
 	defer l.mu.Unlock()
 	l.pushAttempts++
 	return l.pushAttempts
+}
+
+// CountAPIRequest counts a request to a Git host's API, and returns the number of requests so far.
+func (l *Log) CountAPIRequest() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.apiRequests++
+	return l.apiRequests
 }
 
 // AddPush records an accepted push. It replaces an earlier push to the same repository.

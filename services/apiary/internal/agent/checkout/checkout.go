@@ -73,7 +73,7 @@ func List(turn *api.Turn, relayURL string, granted []githost.Repository, hostBra
 	for _, r := range granted {
 		all = append(all, Repository{
 			Name: path.Base(r.Path), URL: r.URL(), Branch: hostBranch, isEligible: true,
-			Details: "may have your branch; a person opens the pull request; no API",
+			Details: "may have your branch; a person opens the pull request",
 		})
 	}
 	for _, r := range turn.Repositories {

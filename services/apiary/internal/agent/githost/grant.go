@@ -23,10 +23,10 @@ const (
 )
 
 var (
-	// grantFlag captures a scheme, an optional user, a host with an optional port, a path and a
-	// channel's fingerprint.
+	// grantFlag captures a scheme, an optional user, a host with an optional port, a path, a
+	// channel's fingerprint and an optional API.
 	grantFlag = regexp.MustCompile(`^(https?)://(?:([\w.-]+)@)?(\w[\w.-]*(?::\d{1,5})?)` +
-		`((?:/\.?` + nameCharacter + `(?:\.|` + nameCharacter + `)*?)+)(?:\.git)?/?=([0-9a-f]{32})$`)
+		`((?:/\.?` + nameCharacter + `(?:\.|` + nameCharacter + `)*?)+)(?:\.git)?/?=([0-9a-f]{32})(?:,issues=(\w+))?$`)
 	// branchPrefix matches the start of a valid branch name.
 	branchPrefix = regexp.MustCompile(`^\w([\w-]|[./]\w){0,100}/?$`)
 )
@@ -36,6 +36,8 @@ type Grant struct {
 	Repository
 	// Fingerprint identifies the channel, as in api.Turn.
 	Fingerprint string
+	// API is empty unless the turns may also read the repository's issues, pull requests, reviews and checks.
+	API         API
 	User, Token string
 }
 
@@ -47,7 +49,8 @@ func (s Server) TokenVariable() string {
 // Grants lists grants in the owner's order.
 type Grants []Grant
 
-// ParseGrants parses entries of the form URL=FINGERPRINT, and reads each host's token from env.
+// ParseGrants parses entries of the form URL=FINGERPRINT or URL=FINGERPRINT,issues=API, and reads each
+// host's token from env.
 func ParseGrants(entries []string, env map[string]string) (grants Grants, err error) {
 	for i, entry := range entries {
 		match := grantFlag.FindStringSubmatch(entry)
@@ -58,6 +61,10 @@ func ParseGrants(entries []string, env map[string]string) (grants Grants, err er
 		server := Server{Host: strings.ToLower(match[3]), IsPlain: match[1] == "http"}
 		g := Grant{
 			Repository: Repository{Server: server, Path: match[4]}, Fingerprint: match[5], User: cmp.Or(match[2], defaultUser),
+		}
+		g.API = API(match[6])
+		if _, known := routes[g.API]; !known && g.API != "" {
+			return nil, fmt.Errorf("the option issues of %s must be %s, %s or %s", g.URL(), GitHub, GitLab, Gitea)
 		}
 		if !g.IsPlain {
 			g.Host = strings.TrimSuffix(g.Host, ":443")

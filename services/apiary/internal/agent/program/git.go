@@ -30,6 +30,17 @@ required = true
 path = %s
 `
 
+// issuesAlias defines "git issues REPOSITORY ROUTE". Its arguments are the proxy's secret and Turn.IssuesURL. An alias
+// works in every program's shell, whereas some programs withhold a variable that holds a secret.
+const issuesAlias = `[alias]
+issues = "!f() { curl -qgsS --fail-with-body --noproxy '*' -H 'Authorization: Bearer %s' \"%s$1/-/$2\"; }; f"
+`
+
+// explicitRepositories keeps Git from finding a bare repository among a checkout's files. Its config could name a
+// command, which "git status" would run although the owner has approved only that. Some build tools rely on finding
+// bare repositories, so the setting applies only if the program's tools need approval.
+const explicitRepositories = "[safe]\nbareRepository = explicit\n"
+
 //go:embed lfs.sh
 var lfsScript string
 
@@ -66,6 +77,10 @@ func (l *launch) configureGit() {
 		l.Env["GIT_CONFIG_GLOBAL"] = l.path(gitConfigFile)
 	}
 	fmt.Fprintf(&config, "[http %q]\nextraHeader = Authorization: Bearer %s\n", l.turn.ProxyURL+"/", l.turn.ProxySecret)
+	fmt.Fprintf(&config, issuesAlias, l.turn.ProxySecret, l.turn.IssuesURL)
+	if l.owner.Asks {
+		config.WriteString(explicitRepositories)
+	}
 	for prefix, path := range l.turn.GitRewrites {
 		fmt.Fprintf(&config, "[url %q]\ninsteadOf = %q\n", l.turn.ProxyURL+path, prefix)
 	}

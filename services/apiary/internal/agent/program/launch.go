@@ -49,6 +49,8 @@ type Turn struct {
 	ImageAuthorities Authorities
 
 	ProxyURL, ProxySecret string
+	// IssuesURL is where the proxy serves the Git hosts' APIs. It ends with a slash.
+	IssuesURL string
 	// GitRewrites maps each prefix of a clone URL to the path on the proxy that replaces it.
 	GitRewrites               map[string]string
 	GitName, GitEmail, Branch string

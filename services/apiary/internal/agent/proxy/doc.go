@@ -11,13 +11,16 @@
 //	/hosts/HOST/...           Turn.Grants                Grant.Token              sendToGitHost
 //	/hosts/HOST/... (fetch)   a Git host that is also    none                     (sendToGitHost)
 //	                          in Destinations.Hosts
+//	GET /issues/...           the API of a grant that    Grant.Token              callAPI
+//	                          has Grant.API
 //	POST /PROVIDER/...        Destinations.Models        Endpoint.Headers         callModel
 //
 // Connections to all of these except the relay pass through the owner's HTTPS_PROXY, if it applies.
 // Egress adds the password of that proxy. The runner credential never enters this package.
 //
 // Package modelapi decides which requests to a model are allowed, and package githost parses Git's
-// requests. Neither package makes a connection. Package helper runs inside the container, where it
+// requests and lists the routes of each host's API, which for github.com is at api.github.com.
+// Neither package makes a connection. Package helper runs inside the container, where it
 // resolves the allowed host names and turns each connection into a request to this proxy. Package
 // engine denies the container every other route.
 package proxy

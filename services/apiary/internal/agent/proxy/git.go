@@ -24,8 +24,9 @@ const (
 	// maxFetchRequestBytes leaves room for about 300,000 refs.
 	maxFetchRequestBytes = 16 << 20
 	maxReportBytes       = 1 << 20
-	// maxPushes limits the pushes of a turn, because each push can start the team's CI.
-	maxPushes = 50
+	// maxPushes limits the questions that a turn can make the harness ask the relay, because they count toward
+	// the runner credential's rate. The relay itself limits the pushes of all attempts together.
+	maxPushes = api.MaxRemotePushes
 )
 
 func gitHostPath(server githost.Server) string { return "/hosts/" + server.Host }
@@ -72,9 +73,13 @@ func (p *Proxy) serveGitHost(host string) http.HandlerFunc {
 			outcome = p.reportGitError(r.Context(), err)
 			writeGitError(w, r, isPush, err)
 		}
-		p.turn.Metrics.GitRequests.Add(r.Context(), 1,
-			metric.WithAttributes(attribute.String("operation", operation), attribute.String("outcome", outcome)))
+		p.countGitRequest(r.Context(), operation, outcome)
 	}
+}
+
+func (p *Proxy) countGitRequest(ctx context.Context, operation, outcome string) {
+	p.turn.Metrics.GitRequests.Add(ctx, 1,
+		metric.WithAttributes(attribute.String("operation", operation), attribute.String("outcome", outcome)))
 }
 
 // findGrant returns the grant and the service for a request. A repository without a grant can still

@@ -15,6 +15,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/activity"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/mask"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/modelapi"
 )
 
@@ -98,7 +99,7 @@ func (p *Proxy) callModel(w http.ResponseWriter, r *http.Request, e modelapi.End
 			meter.Settle()
 		}
 	}()
-	transport := retryingTransport{proxy: p, urlVariable: e.URLVariable, body: body, isSent: &isSent}
+	transport := retryingTransport{proxy: p, urlVariable: e.URLVariable, secrets: e.Secrets, body: body, isSent: &isSent}
 	upstream := p.forward(e.URL, transport, e.Headers)
 	upstream.ModifyResponse = func(response *http.Response) error {
 		status := response.StatusCode
@@ -121,7 +122,9 @@ func (p *Proxy) callModel(w http.ResponseWriter, r *http.Request, e modelapi.End
 	r = r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { isSent.Store(true) }}))
 	modelapi.FilterHeaders(r.Header)
 	setBody(r, body)
-	upstream.ServeHTTP(w, r)
+	masked := newMaskingWriter(w, e.Secrets)
+	upstream.ServeHTTP(masked, r)
+	masked.finish()
 }
 
 // retryingTransport retries a request that could not be sent, because the model's server may be
@@ -129,6 +132,7 @@ func (p *Proxy) callModel(w http.ResponseWriter, r *http.Request, e modelapi.End
 type retryingTransport struct {
 	proxy       *Proxy
 	urlVariable string
+	secrets     mask.Secrets
 	body        []byte
 	isSent      *atomic.Bool
 }
@@ -148,7 +152,8 @@ func (t retryingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 			cause = errors.Unwrap(cause)
 		}
 		if t.isSent.Load() { // the request may have cost tokens, so only the program may repeat it
-			t.proxy.turn.Activity.Notify(fmt.Sprintf("The model's server did not respond (%.100s).", cause))
+			t.proxy.turn.Activity.Notify(fmt.Sprintf("The model's server did not respond (%.100s).",
+				t.secrets.Apply(cause.Error()))) // the error can quote a malformed response
 			return nil, err
 		}
 		if time.Now().After(deadline) || !lifecycle.Sleep(ctx, time.Second) {

@@ -99,6 +99,8 @@ type Proxy struct {
 	reading  sync.Mutex
 	requests *semaphore.Weighted
 	rate     *limit.Bucket
+	// readingIssues is held during a request to a Git host's API.
+	readingIssues sync.Mutex
 	// Serve sets ctx and stop. ctx is canceled when the turn is over, or when stop is called.
 	ctx  context.Context
 	stop func()
@@ -152,6 +154,7 @@ func (p *Proxy) routes() http.HandlerFunc {
 	})
 	mux.Handle(api.CallMCP.Path(), p.authorize(http.HandlerFunc(p.serveMCP)))
 	mux.Handle(relayGitPath, p.authorize(http.HandlerFunc(p.serveRelayGit)))
+	mux.Handle(IssuesPath, p.authorize(http.HandlerFunc(p.serveIssues)))
 	for _, server := range p.to.GitHosts {
 		path := gitHostPath(server)
 		mux.Handle(path+"/", p.authorize(http.StripPrefix(path, p.serveGitHost(server.Host))))

@@ -50,7 +50,7 @@ type agentRunCmd struct {
 	AllowRegistries    bool     `help:"Allow the public package registries of Go, Node.js, Python, Rust, Java, Ruby and .NET. Anyone who can prompt the agent can then copy its code out." env:"-"`
 	AllowProviderTools bool     `help:"Let the model's provider run its own tools, such as web search, and fetch URLs. They can reach any host." env:"-"`
 	AllowModelField    []string `help:"Further field that a request to the model can have, with any value. Do not allow one that names a server, such as api_base." placeholder:"NAME" env:"-"`
-	Repository         []string `help:"Repository on your Git host, and a channel whose turns may fetch it and push their branch. \"apiary agent channels\" prints the fingerprints. Put the host's token in a variable such as GIT_TOKEN_GITHUB_COM." sep:"none" placeholder:"URL=FINGERPRINT" env:"-"`
+	Repository         []string `help:"Repository on your Git host, and a channel whose turns may fetch it and push their branch. \"apiary agent channels\" prints the fingerprints. Append ,issues=github (or gitlab or gitea) to let them read its issues, pull requests, reviews and checks. Put the host's token in a variable such as GIT_TOKEN_GITHUB_COM." sep:"none" placeholder:"URL=FINGERPRINT" env:"-"`
 	BranchPrefix       string   `help:"Start of the names of the threads' branches on your Git host." default:"agent/" placeholder:"PREFIX" env:"-"`
 	Env                []string `help:"Environment variable to pass to the program." sep:"none" placeholder:"NAME[=VALUE]" env:"-"`
 	Secret             []string `help:"Environment variable with a secret to pass to the program. Whoever can prompt the agent may obtain it." placeholder:"NAME" env:"-"`
