@@ -5,6 +5,9 @@ import (
 	"crypto/sha256"
 	"fmt"
 
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/boot/database"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
@@ -32,6 +35,7 @@ func Describe(cfg *Config) boot.Descriptor {
 		Stats:    clusterstatus.Stats{clusterstatus.Processed: "apiary_audit_entries_total"},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.describeKey(env.Status)
+			database.RequireKeys(env, cfg.registerKey)
 			return New(*cfg, Deps{
 				DB: database.Pool(env), Search: searchv1.NewSearchServiceClient(env.Peers["search"]),
 				Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
@@ -39,6 +43,13 @@ func Describe(cfg *Config) boot.Descriptor {
 			})
 		},
 	}
+}
+
+// registerKey compares the signing key with the database, and starts a rotation if the settings ask for one.
+func (c *Config) registerKey(ctx context.Context, conn *pgx.Conn) error {
+	id, _ := KeyID(c.SigningKey.Reveal()) // New reports a malformed key
+	_, err := keystate.Audit.Register(ctx, conn, id, c.PreviousKeyID)
+	return err
 }
 
 // describeKey lets "apiary doctor" detect a missing signing key, or one that differs by replica.

@@ -43,7 +43,7 @@ type Config struct {
 	DisableHuddles     bool     `help:"Refuse the audio connections of huddles (voice rooms)."`
 	StaticDir          string   `help:"Directory with index.html and assets/ to serve instead of the built-in web app. Short form: --static-dir." placeholder:"DIR" shorthand:"static-dir" advanced:""`
 	Contact            string   `help:"Hex public key advertised as the NIP-11 contact of communities that have no owner." placeholder:"PUBKEY" advanced:""`
-	RelayPubkey        string   `help:"Hex public key of --ingest.relay-key, advertised in NIP-11. The all-in-one derives it." placeholder:"PUBKEY" advanced:""`
+	RelayPubkey        string   `help:"Hex public key of --ingest.relay-key, advertised in NIP-11 until ingest reports its key. The all-in-one derives it." placeholder:"PUBKEY" advanced:""`
 	OperatorHosts      []string `help:"Hostnames reserved for the operator API. Requires --gateway.operator-keys." placeholder:"HOST"`
 	OperatorKeys       []string `help:"Public keys (hex or npub) allowed to use the operator API. Requires --gateway.operator-hosts." placeholder:"PUBKEY"`
 	MaxQueries         int64    `help:"Maximum number of concurrent stored-event queries. One person, or the anonymous clients of one IP address, may run a quarter of them, but at least 4. Additional queries wait." default:"16" advanced:""`

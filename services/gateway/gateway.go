@@ -231,8 +231,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Log: log, Metrics: m, Limiter: limiter, Directory: s.directory, Conns: s.conns, Sockets: s.sockets,
 		Slots:    edge.NewSlots(m.Meter(), int64(cfg.MaxConnections)),
 		Upgrader: conn.Upgrader{Config: cfg.conn(), Log: log, Metrics: m},
+		Key:      &edge.RelayKey{Ingest: ingestv1.NewOverlayServiceClient(deps.Ingest), Configured: cfg.RelayPubkey},
 		Info: edge.Info{
-			Software: software, Version: deps.Version, PubKey: cfg.Contact, Self: cfg.RelayPubkey,
+			Software: software, Version: deps.Version, PubKey: cfg.Contact,
 			Wire: cfg.wire(), MaxSubs: cfg.MaxSubscriptions, MaxLimit: cfg.MaxLimit, DefaultLimit: cfg.DefaultLimit(),
 			MaxChannels: cfg.MaxChannels, MaxLiveChannels: cfg.MaxLiveChannels, MaxSubValues: cfg.MaxFilterValues,
 			CreatedAtWindow: cfg.MaxClockSkew,

@@ -1,7 +1,10 @@
 package ingest
 
 import (
+	"context"
 	"maps"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/boot/database"
@@ -64,12 +67,12 @@ func Describe(cfg *Config) boot.Descriptor {
 			s, err := New(*cfg, Deps{
 				DB: database.Pool(env), Writable: database.Writable(env), Bus: env.Bus, Draining: env.Draining,
 				Status: env.Status, Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
-				Replicas: env.Replicas,
+				Replicas: env.Replicas, KeysCurrent: database.KeysCurrent(env),
 			})
 			if err != nil {
 				return nil, err
 			}
-			env.Checks["relay-key"] = s.relayKeys.Check
+			database.RequireKeys(env, s.registerKeys)
 			maps.Copy(env.Status.Probes, diagnose.Probes(database.Pool(env), env.Bus, cfg.PresenceReplicas))
 			key, _ := cfg.relayKey() // New has validated it
 			diagnose.AddChecklist(env.Status, database.Pool(env), env.Bus, key, cfg.CommunityQuota)
@@ -79,4 +82,12 @@ func Describe(cfg *Config) boot.Descriptor {
 			return s, nil
 		},
 	}
+}
+
+// registerKeys compares the replica's keys with the database, and starts the rotations that its settings ask for.
+func (s *Service) registerKeys(ctx context.Context, conn *pgx.Conn) error {
+	if err := s.relayKeys.Register(ctx, conn); err != nil {
+		return err
+	}
+	return s.keyring.Register(ctx, conn, s.cfg.PreviousEscrowID)
 }

@@ -78,6 +78,8 @@ type Deps struct {
 	DB *pgxpool.Pool
 	// Writable, if set, fails while a commit is known to be unable to finish.
 	Writable func() error
+	// KeysCurrent, if set, fails until the database has confirmed the replica's keys. DB must not work until then.
+	KeysCurrent func() error
 	// Bus is the NATS connection. The caller closes it after Run has returned.
 	Bus *bus.Bus
 	// Status collects the state of the cluster for operators. If it is nil, they get 404.
@@ -158,6 +160,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if deps.Now == nil {
 		deps.Now = time.Now
 	}
+	if deps.KeysCurrent == nil {
+		deps.KeysCurrent = func() error { return nil }
+	}
 	x, err := newMetrics(deps.Meter)
 	if err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
@@ -210,6 +215,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	})
 	s.presence = presence.New(presence.Config{TTL: cfg.PresenceTTL}, presence.Deps{
 		Bus: deps.Bus, Store: s.store, Key: key, Now: deps.Now, Log: s.sampledLog, Meter: deps.Meter,
+		KeyCurrent: deps.KeysCurrent,
 	})
 	s.buildQueues(deps)
 	if s.handler, err = s.buildHandler(deps); err != nil {
@@ -232,7 +238,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterReadServiceServer(r, &reads.Server{
 			DB: s.store, Bus: deps.Bus, Key: key, Now: s.now, Moved: x.readMarks, Log: s.sampledLog,
 		})
-		ingestv1.RegisterOverlayServiceServer(r, relaykey.NewOverlays(s.store, key, deps.Now))
+		ingestv1.RegisterOverlayServiceServer(r, relaykey.NewOverlays(s.store, key, deps.KeysCurrent, deps.Now))
 	}
 	if err := x.observePublisher(deps.Meter, s.publisher); err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)

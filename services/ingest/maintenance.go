@@ -154,9 +154,6 @@ func (s *Service) checkDurability(ctx context.Context) (more bool, err error) {
 }
 
 func (s *Service) syncRelayKey(ctx context.Context, limit int) (int, error) {
-	if err := s.relayKeys.Register(ctx); err != nil {
-		return 0, err
-	}
 	found, finished, err := s.relayKeys.Resign(ctx, limit)
 	if found > 0 {
 		s.sampledLog.LogAttrs(ctx, slog.LevelInfo, "re-signed relay state", slog.Int("events", found))

@@ -20,6 +20,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/platform/objstore/marker"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
@@ -71,6 +72,7 @@ type Service struct {
 	gitTimeout      time.Duration
 	stored, garbage metric.Int64Gauge
 
+	marker   *marker.Writer // owned by markStore
 	dataDir  string
 	diskFree metric.Int64Gauge
 	diskLow  bool // owned by watchDisk
@@ -92,6 +94,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s := &Service{
 		replicas: deps.Replicas, log: deps.Log, meter: deps.Meter, dataDir: deps.DataDir, gitTimeout: cfg.Git.Timeout,
 	}
+	s.marker = &marker.Writer{DB: deps.DB, Store: objects, Location: marker.Location(cfg.S3, deps.DataDir)}
 	s.catalog = &catalog.Catalog{
 		DB: deps.DB, Writable: deps.Writable, Objects: objects,
 		KeyQuota: cfg.KeyQuota, CommunityQuota: cfg.CommunityQuota, MaxRepositorySize: cfg.Git.MaxRepoSize,
@@ -151,6 +154,7 @@ func (s *Service) jobs() []lifecycle.Job {
 		job("deleted-repositories", jobTimeout, lifecycle.Once(s.catalog.DeleteOrphans)),
 	)
 	return append(shared,
+		job("marker", jobTimeout, lifecycle.Once(s.markStore)),
 		job("disk", jobTimeout, lifecycle.Once(s.watchDisk)),
 		job("totals", jobTimeout, lifecycle.Once(s.recordTotals)),
 		job("repack", s.gitTimeout+jobTimeout, s.git.Maintain),
@@ -166,6 +170,16 @@ func redacted(step lifecycle.Step) lifecycle.Step {
 		}
 		return more, nil
 	}
+}
+
+// markStore tells commands such as "apiary backup" which object store is current.
+func (s *Service) markStore(ctx context.Context) error {
+	previous, err := s.marker.Update(ctx)
+	if previous != "" {
+		s.log.LogAttrs(ctx, slog.LevelWarn, `the object store has changed; check its files with "apiary objects"`,
+			slog.String("from", previous), slog.String("to", s.marker.Location))
+	}
+	return err
 }
 
 func (s *Service) recordTotals(ctx context.Context) error {

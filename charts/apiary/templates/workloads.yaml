@@ -29,6 +29,10 @@ spec:
   replicas: {{ $s.replicas }}
   {{- end }}
   revisionHistoryLimit: 5
+  {{- if has $name (list "ingest" "audit") }}
+  # A pod that reaches Postgres late checks its keys late. The old pods must outlast that check.
+  minReadySeconds: 20
+  {{- end }}
   strategy:
     {{- if $s.recreate }}
     type: Recreate

@@ -227,6 +227,9 @@ var tables = []Table{
 
 	// The whole relay.
 	{Name: "ingest.relay_keys", Key: noKey, NoBackup: inManifest, NoPurge: relayWide},
+	{Name: "ingest.escrow_secrets", Key: noKey, NoBackup: inManifest, NoPurge: relayWide},
+	{Name: "audit.signing_keys", Key: noKey, NoBackup: inManifest, NoPurge: relayWide},
+	{Name: "media.object_store", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
 	{Name: "ingest.backup_state", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
 	{Name: "ingest.used_operator_auth_events", Key: noKey, NoBackup: shortLived, NoPurge: relayWide},
 	{Name: "public.apiary_migrations", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},

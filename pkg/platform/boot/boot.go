@@ -169,6 +169,9 @@ func Serve(ctx context.Context, name string, cfg Config, loaded *config.Loaded, 
 	return loggedError{err}
 }
 
+// ConfigError returns an error with the message of err that also matches ErrConfig.
+func ConfigError(err error) error { return configError{err} }
+
 // configError marks an error as ErrConfig without changing its message.
 type configError struct{ error }
 

@@ -84,7 +84,7 @@ func dependencyRemedy(name string, allInOne bool) string {
 		}
 		return "Check that a majority of the NATS servers are running, and accept this service."
 	case "relay-key":
-		return "Give all ingest replicas the current --ingest.relay-key, and set --gateway.relay-pubkey to its public key."
+		return "Set --gateway.relay-pubkey to the public key of --ingest.relay-key, and restart the gateways."
 	case "object-store":
 		return "Check the --media.s3.* settings and that the bucket exists, or that the data directory is readable."
 	}

@@ -21,6 +21,7 @@ const (
 	codeLockNotAvailable    = "55P03"
 	codeQueryCanceled       = "57014"
 	codePrivilege           = "42501"
+	codeUndefinedTable      = "42P01"
 	codeReadOnly            = "25006"
 	codeDiskFull            = "53100"
 	codeIOError             = "58030"
@@ -58,6 +59,9 @@ func IsTimeout(err error) bool {
 	c := code(err)
 	return c == codeQueryCanceled || c == codeLockNotAvailable || errors.Is(err, context.DeadlineExceeded)
 }
+
+// IsUndefinedTable reports whether a statement named a table that does not exist, as before a migration.
+func IsUndefinedTable(err error) bool { return code(err) == codeUndefinedTable }
 
 // IsFenced reports whether a write failed because its community is moving to another cell (ADR 96).
 // IsTimeout also reports true for such an error.

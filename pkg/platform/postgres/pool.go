@@ -76,6 +76,9 @@ type PoolOptions struct {
 	// OnSchemaTooNew, if set, makes each new connection check that the schema supports this program. If
 	// it does not, the connection fails and the function is called with the error. It must not block.
 	OnSchemaTooNew func(error)
+	// Admit, if set, is called with each connection that the pool is about to hand out. If it fails, the
+	// caller gets the error instead of the connection.
+	Admit func(context.Context, *pgx.Conn) error
 	// TracerProvider, if set, records a span for each statement.
 	TracerProvider trace.TracerProvider
 	// MeterProvider, if set, exports connection and wait metrics.
@@ -126,6 +129,9 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 			opts.OnSchemaTooNew(err)
 		}
 		return err
+	}
+	if opts.Admit != nil {
+		pc.PrepareConn = func(ctx context.Context, conn *pgx.Conn) (bool, error) { return true, opts.Admit(ctx, conn) }
 	}
 	keepOpen := pc.ConnConfig.OnPgError
 	pc.ConnConfig.OnPgError = func(conn *pgconn.PgConn, err *pgconn.PgError) bool {

@@ -76,3 +76,10 @@ END
 $$;
 REVOKE ALL ON FUNCTION audit.purge FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION audit.purge TO apiary_audit;
+
+-- When each key was retired, for "apiary doctor". The view is here because it needs the audit schema.
+CREATE OR REPLACE VIEW ingest.key_rotations (name, retired_at) AS
+SELECT 'relay key', retired_at FROM ingest.relay_keys
+UNION ALL SELECT 'escrow secret', retired_at FROM ingest.escrow_secrets
+UNION ALL SELECT 'audit key', retired_at FROM audit.signing_keys;
+GRANT SELECT ON ingest.key_rotations TO apiary_ingest;

@@ -3,13 +3,16 @@
 package database
 
 import (
+	"sync/atomic"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
@@ -41,10 +44,10 @@ func (c *Connector) Open(ctx context.Context, db boot.Database, deps rpc.Deps) (
 	cfg := postgres.Config(*c)
 	cfg.Role = db.Role
 	cfg.AppName = db.Role
-	pool := &checkedPool{cfg: cfg, readOnly: db.ReadOnly, tooNew: make(chan error, 1)}
+	pool := &checkedPool{cfg: cfg, readOnly: db.ReadOnly, failure: make(chan error, 1)}
 	var err error
 	pool.Pool, err = postgres.NewPool(ctx, cfg, postgres.PoolOptions{
-		OnStorageError: pool.storageError.Set, OnSchemaTooNew: pool.reportTooNew,
+		OnStorageError: pool.storageError.Set, OnSchemaTooNew: pool.fail, Admit: pool.admit,
 		ReadOnly: db.ReadOnly, TracerProvider: deps.TracerProvider, MeterProvider: deps.MeterProvider,
 	})
 	if err != nil {
@@ -93,36 +96,49 @@ type checkedPool struct {
 	readOnly     bool
 	storageError recent.Error
 	standbyError recent.Error
-	tooNew       chan error // holds the first postgres.ErrSchemaTooNew
+	failure      chan error // holds the first error that must stop the service
 	cfg          postgres.Config
 	standby      *pgxpool.Pool // set by OpenStandby
+
+	register   func(context.Context, *pgx.Conn) error // set by RequireKeys
+	registered atomic.Bool
 }
 
-func (p *checkedPool) reportTooNew(err error) {
+func (p *checkedPool) fail(err error) {
 	select {
-	case p.tooNew <- err:
+	case p.failure <- err:
 	default:
 	}
 }
 
-// Run fails as soon as a connection finds that the schema is too new for this program. If Postgres is
-// reachable, that happens before it calls ready.
+// Run fails as soon as a connection finds that the schema is too new for this program, or that one of the
+// service's keys is not current. If Postgres is reachable, that happens before it calls ready.
 func (p *checkedPool) Run(ctx context.Context, ready func()) error {
 	first, cancel := context.WithTimeout(ctx, startupWait)
 	conn, err := p.Acquire(first)
 	cancel()
-	if errors.Is(err, postgres.ErrSchemaTooNew) {
+	switch {
+	case errors.Is(err, postgres.ErrSchemaTooNew):
 		return err
-	}
-	if err == nil {
+	case errors.Is(err, keystate.ErrNotCurrent): // a restart would not help
+		return boot.ConfigError(err)
+	case err == nil:
 		conn.Release()
 	}
 	ready()
-	select {
-	case err := <-p.tooNew:
-		return err
-	case <-ctx.Done():
-		return nil
+	var recheck <-chan time.Time
+	if p.register != nil {
+		recheck = time.Tick(keyInterval)
+	}
+	for {
+		select {
+		case err := <-p.failure:
+			return err
+		case <-recheck:
+			p.recheckKeys(ctx)
+		case <-ctx.Done():
+			return nil
+		}
 	}
 }
 

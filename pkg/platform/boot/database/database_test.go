@@ -1,10 +1,13 @@
 package database
 
 import (
+	"context"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
@@ -21,4 +24,51 @@ func TestPing_ReportsRecentStorageError(t *testing.T) {
 	_, err = pool.(*checkedPool).Exec(t.Context(), `DO $$ BEGIN RAISE disk_full; END $$`)
 	require.Error(t, err)
 	require.ErrorContains(t, pool.Ping(t.Context()), "disk_full")
+}
+
+// replicaWithKey returns the pool of an audit replica whose key has the given ID, and replaces previous.
+func replicaWithKey(t *testing.T, id, previous string) (*checkedPool, *boot.Env) {
+	t.Helper()
+	c := Connector(config.MustDefault(postgres.Config{URL: config.NewSecret(pgtest.URL(t))}))
+	pool, err := c.Open(t.Context(), boot.Database{Role: "apiary_audit"}, rpc.Deps{})
+	require.NoError(t, err)
+	t.Cleanup(pool.Close)
+	env := &boot.Env{DB: pool}
+	RequireKeys(env, func(ctx context.Context, conn *pgx.Conn) error {
+		_, err := keystate.Audit.Register(ctx, conn, id, previous)
+		return err
+	})
+	return pool.(*checkedPool), env
+}
+
+func TestRequireKeys_StopsReplicasWhoseKeyIsNotCurrent(t *testing.T) {
+	old, env := replicaWithKey(t, "0a", "")
+	require.Error(t, KeysCurrent(env)())
+	require.NoError(t, old.Ping(t.Context()))
+	require.NoError(t, KeysCurrent(env)())
+
+	unknown, _ := replicaWithKey(t, "0b", "")
+	require.ErrorIs(t, unknown.Run(t.Context(), func() { t.Error("the replica became ready") }), boot.ErrConfig)
+	old.recheckKeys(t.Context())
+	require.NoError(t, old.Ping(t.Context()), "a refused replica must not disturb the running ones")
+
+	next, _ := replicaWithKey(t, "0b", "0a")
+	require.NoError(t, next.Ping(t.Context()))
+	err := old.Run(t.Context(), func() { old.recheckKeys(t.Context()) })
+	require.ErrorIs(t, err, keystate.ErrNotCurrent)
+	require.ErrorIs(t, old.Ping(t.Context()), keystate.ErrNotCurrent)
+	require.Error(t, KeysCurrent(env)())
+}
+
+// The chart's evaluation mode migrates only after its pods are ready.
+func TestRequireKeys_WaitsForMigrations(t *testing.T) {
+	admin := pgtest.New(t)
+	_, err := admin.Exec(t.Context(), `
+INSERT INTO audit.signing_keys VALUES ('\x0a', 'current'); ALTER TABLE audit.signing_keys RENAME TO later`)
+	require.NoError(t, err)
+	pool, _ := replicaWithKey(t, "0b", "")
+	require.NoError(t, pool.Ping(t.Context()))
+	_, err = admin.Exec(t.Context(), `ALTER TABLE audit.later RENAME TO signing_keys`)
+	require.NoError(t, err)
+	require.ErrorIs(t, pool.Ping(t.Context()), keystate.ErrNotCurrent)
 }

@@ -29,6 +29,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 )
 
 const (
@@ -67,22 +68,14 @@ type Manifest struct {
 	// Keys holds secret keys in hex, by the names in KeyNames.
 	Keys map[string]string `json:"keys"`
 	// RelayKeys holds the state of each public key that the source has signed with, by hex key.
-	RelayKeys map[string]string `json:"relay_keys"`
+	RelayKeys keystate.States `json:"relay_keys"`
+	// AuditKeys and EscrowSecrets hold the states of the other keys. Archives from 0.5.0 have neither.
+	AuditKeys     keystate.States `json:"audit_keys"`
+	EscrowSecrets keystate.States `json:"escrow_secrets"`
 	// Full is set if the archive has all communities, the relay-wide audit log and RetiredHosts.
 	Full         bool     `json:"full"`
 	RetiredHosts []string `json:"retired_hosts"`
 }
-
-// Names of the secret keys. The all-in-one stores each one in NAME.key.
-const (
-	RelayKey    = "relay"
-	AuditKey    = "audit"
-	EscrowKey   = "escrow"
-	OperatorKey = "operator"
-)
-
-// KeyNames lists the keys that an archive can hold.
-func KeyNames() []string { return []string{RelayKey, AuditKey, EscrowKey, OperatorKey} }
 
 // Community describes one community in an archive.
 type Community struct {

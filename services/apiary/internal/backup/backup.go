@@ -18,7 +18,7 @@ import (
 
 const (
 	sqlRelay = `
-SELECT now(), (SELECT json_object_agg(encode(pubkey, 'hex'), state) FROM ingest.relay_keys),
+SELECT now(),
     ARRAY(SELECT host FROM ingest.community_hosts h LEFT JOIN ingest.communities c ON c.id = h.community_id
         WHERE $1 AND (c.id IS NULL OR c.deleting_at IS NOT NULL)),
     (SELECT json_object_agg(name, pg_sequence_last_value(name)) FROM unnest($2::text[]) name)`
@@ -40,7 +40,8 @@ ORDER BY c.id`
 )
 
 // Backup writes a snapshot of the community with the given normalized hostname, or of all
-// communities if host is empty. keys becomes Manifest.Keys.
+// communities if host is empty. keys becomes Manifest.Keys. Unless it is nil, it must hold every key
+// that the database records as current.
 func (r *Relay) Backup(
 	ctx context.Context, out io.Writer, to []age.Recipient, host string, keys map[string]string,
 ) (_ *Manifest, err error) {
@@ -50,6 +51,12 @@ func (r *Relay) Backup(
 	}
 	return m, r.inTx(ctx, snapshotOptions, func(tx pgx.Tx) error {
 		if err := m.describe(ctx, tx, host); err != nil {
+			return err
+		}
+		if err := m.checkBackupKeys(); err != nil {
+			return err
+		}
+		if err := r.warnOfEscrowSecrets(ctx, tx, m); err != nil {
 			return err
 		}
 		// A database with a full disk must still be able to be backed up.
@@ -81,11 +88,11 @@ func (r *Relay) Confirm(ctx context.Context, m *Manifest) {
 }
 
 func (m *Manifest) describeRelay(ctx context.Context, tx pgx.Tx) error {
-	err := tx.QueryRow(ctx, sqlRelay, m.Full, sequences).Scan(&m.Time, &m.RelayKeys, &m.RetiredHosts, &m.Sequences)
+	err := tx.QueryRow(ctx, sqlRelay, m.Full, sequences).Scan(&m.Time, &m.RetiredHosts, &m.Sequences)
 	if err != nil {
 		return fmt.Errorf("read relay state: %w", err)
 	}
-	return nil
+	return m.readKeyStates(ctx, tx)
 }
 
 func (m *Manifest) describe(ctx context.Context, tx pgx.Tx, host string) (err error) {

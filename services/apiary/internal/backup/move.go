@@ -68,13 +68,6 @@ UPDATE commitlog.departures SET state = 'moved', changed_at = now() WHERE commun
 	sqlArchiveSource = `
 UPDATE ingest.communities SET archived_at = coalesce(archived_at, now()), acl_version = acl_version + 1 WHERE id = $1`
 
-	// Lists the escrow secrets that community $1 depends on, or that any does if $1 is 0.
-	sqlEscrowSecrets = `
-SELECT ARRAY(SELECT DISTINCT encode(substr(sealed, 1, 4), 'hex') FROM (
-    SELECT community_id, client_secret FROM ingest.identity_providers
-    UNION ALL SELECT community_id, escrowed_key FROM ingest.people WHERE escrowed_key IS NOT NULL
-) AS q (community_id, sealed) WHERE $1::bigint IN (0, community_id))`
-
 	sqlDeleteSomeEvents = `
 DELETE FROM ingest.events WHERE community_id = $1
     AND seq = ANY (ARRAY(SELECT seq FROM ingest.events WHERE community_id = $1 AND seq >= 0 ORDER BY seq LIMIT 5000))`

@@ -93,12 +93,6 @@ SELECT setval($1::text, $2::bigint + 10000) WHERE $2 > coalesce(pg_sequence_last
 	sqlDelayRetention = `
 UPDATE ingest.communities SET retention_due_at = clock_timestamp() + interval '1 day'
 WHERE id = $1 AND retention_due_at IS NOT NULL`
-
-	// Makes ingest sign the state events of key $1 again, unless that is its own key.
-	sqlAdoptRelayKey = `
-INSERT INTO ingest.relay_keys AS k
-VALUES (decode($1, 'hex'), replace($2, 'current', 'stray'), clock_timestamp() + interval '1 minute')
-ON CONFLICT (pubkey) DO UPDATE SET active_until = excluded.active_until WHERE k.state <> 'current'`
 )
 
 // Select limits a restore to the community that had the given hostname.
@@ -181,7 +175,7 @@ func (s *restore) prepare(ctx context.Context) error {
 		}
 		s.targets[original] = c
 	}
-	return nil
+	return s.checkTargetKeys(ctx)
 }
 
 // newID returns an ID for a community, unless it conflicts with one that the relay has.
@@ -253,6 +247,9 @@ func (s *restore) run(ctx context.Context) error {
 		if tag.RowsAffected() > 0 {
 			s.Warnf("the retention policy of %s applies again in 24 hours", c.Hosts[0])
 		}
+	}
+	if err := s.adoptKeys(ctx); err != nil {
+		return err
 	}
 	if err := s.activate(ctx, actionRestored); err != nil {
 		return fmt.Errorf("activate communities: %w", err)
@@ -378,9 +375,7 @@ func (s *restore) activate(ctx context.Context, action string) error {
 	for _, name := range sequences {
 		b.Queue(sqlAdvanceSequence, name, s.archive.Sequences[name])
 	}
-	for key, state := range s.archive.RelayKeys {
-		b.Queue(sqlAdoptRelayKey, key, state)
-	}
+	s.archive.queueKeyStates(b)
 	b.Queue(`INSERT INTO ingest.community_hosts SELECT unnest($1::text[]) ON CONFLICT DO NOTHING`, s.archive.RetiredHosts)
 	return s.tx.SendBatch(ctx, b).Close()
 }

@@ -5,6 +5,8 @@
 //
 //	lock           locked while the process runs
 //	postgres/      the local Postgres cluster, unless postgres.url is set
+//	postgres.external
+//	               exists once the server has run with postgres.url
 //	nats/          the embedded NATS server's directory, which holds no data
 //	control/       Unix sockets for the operator commands
 //	relay.key      the relay's secret key, unless ingest.relay-key is set

@@ -146,6 +146,11 @@ func (p *process) Run(ctx context.Context, ready func()) (err error) {
 	}
 	defer func() { err = errors.Join(err, removeAdmin()) }()
 	defer func() { err = errors.Join(err, removeControlDir(p.dir.Path(), p.sockets[Ingest])) }()
+	stopStorage, err := p.serveStorage(ctx)
+	if err != nil {
+		return err
+	}
+	defer stopStorage()
 	lost := make(chan error, 2) // buffered for both senders
 	database, stopDatabase, err := p.startPostgres(ctx, lost)
 	if err != nil {
@@ -163,6 +168,11 @@ func (p *process) Run(ctx context.Context, ready func()) (err error) {
 	}
 	if err := postgres.Migrate(ctx, database.Reveal()); err != nil {
 		return err
+	}
+	if p.cfg.Postgres.URL.IsSet() {
+		if err := recordExternalDatabase(p.dir); err != nil {
+			return err
+		}
 	}
 	nats, err := embedded.Start(ctx, embedded.Config{
 		StoreDir: p.dir.Path("nats"), MaxMemory: max(natsMemory, 2*p.cfg.Services.Ingest.PresenceBucketSize),

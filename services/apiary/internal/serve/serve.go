@@ -30,6 +30,11 @@ func Run(ctx context.Context, cfg Config, cmd command.Env) (err error) {
 	if err != nil {
 		return err
 	}
+	if !cfg.Postgres.URL.IsSet() {
+		if err := CheckLocalDatabase(path); err != nil {
+			return err
+		}
+	}
 	var declared *api.Declaration
 	if cfg.Communities != "" {
 		loaded, err := declaration.Load(cfg.Communities)

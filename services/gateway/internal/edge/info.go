@@ -26,7 +26,7 @@ type Info struct {
 	// Software is the project's URL, and Version is the running version.
 	Software, Version string
 	// PubKey is the contact for communities without an owner, and Self is the relay's signing key.
-	// Both are hex public keys and may be empty.
+	// Both are hex public keys and may be empty. ServeInfo takes Self from Relay.Key.
 	PubKey, Self string
 	// Extensions lists the optional features that are enabled.
 	Extensions []string
@@ -157,7 +157,9 @@ func (i *Info) nips(c *Community) []int {
 
 // ServeInfo serves the NIP-11 document regardless of the Accept header.
 func (rl *Relay) ServeInfo(w http.ResponseWriter, r *http.Request) {
-	doc, _ := rl.Info.render(CommunityFrom(r.Context())) // a document always marshals
+	info := rl.Info
+	info.Self = rl.Key.Get(r.Context())
+	doc, _ := info.render(CommunityFrom(r.Context())) // a document always marshals
 	sum := sha256.Sum256(doc)
 	h := w.Header()
 	h.Set("Content-Type", infoMediaType)

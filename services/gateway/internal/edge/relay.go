@@ -27,6 +27,7 @@ import (
 type Relay struct {
 	App       *webapp.App // nil if disabled
 	Info      Info
+	Key       *RelayKey
 	Upgrader  conn.Upgrader
 	Limiter   *ratelimit.Limiter
 	Directory *Directory

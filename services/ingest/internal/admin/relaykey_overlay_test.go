@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -18,7 +19,7 @@ import (
 func now() time.Time { return time.Unix(1_700_000_000, 0) }
 
 func TestSignOverlays_SignsWithRelayKey(t *testing.T) {
-	s := relaykey.NewOverlays(nil, nostrtest.Key("relay"), now)
+	s := relaykey.NewOverlays(nil, nostrtest.Key("relay"), keyIsCurrent, now)
 	resp, err := s.SignOverlays(t.Context(), &ingestv1.SignOverlaysRequest{Overlays: []*ingestv1.Overlay{
 		{Kind: 39006, Tags: []*ingestv1.OverlayTag{{Values: []string{"d", "lobby:head"}}}, Content: "{}"},
 		{Kind: 39005, Tags: []*ingestv1.OverlayTag{{Values: []string{"h", "lobby"}}}, MinCreatedAt: now().Unix() + 5},
@@ -38,7 +39,7 @@ func TestSignOverlays_SignsWithRelayKey(t *testing.T) {
 }
 
 func TestSignOverlays_RejectsInvalidRequests(t *testing.T) {
-	s := relaykey.NewOverlays(nil, nostrtest.Key("relay"), now)
+	s := relaykey.NewOverlays(nil, nostrtest.Key("relay"), keyIsCurrent, now)
 	many := make([]*ingestv1.Overlay, 257)
 	for i := range many {
 		many[i] = &ingestv1.Overlay{Kind: 39006}
@@ -59,6 +60,18 @@ func TestSignOverlays_RejectsInvalidRequests(t *testing.T) {
 			require.Equal(t, fault.Invalid, fault.ReasonOf(err))
 		})
 	}
-	_, err := relaykey.NewOverlays(nil, nil, now).SignOverlays(t.Context(), &ingestv1.SignOverlaysRequest{})
+	_, err := relaykey.NewOverlays(nil, nil, keyIsCurrent, now).SignOverlays(t.Context(), &ingestv1.SignOverlaysRequest{})
 	require.Equal(t, fault.Restricted, fault.ReasonOf(err))
+}
+
+func keyIsCurrent() error { return nil }
+
+func TestOverlays_WaitForTheDatabaseToConfirmTheKey(t *testing.T) {
+	s := relaykey.NewOverlays(nil, nostrtest.Key("relay"), func() error { return keystate.ErrNotCurrent }, now)
+	_, err := s.SignOverlays(t.Context(), &ingestv1.SignOverlaysRequest{})
+	require.ErrorIs(t, err, keystate.ErrNotCurrent)
+	_, err = s.GetRelayKey(t.Context(), &ingestv1.GetRelayKeyRequest{})
+	require.ErrorIs(t, err, keystate.ErrNotCurrent)
+	_, err = s.GetCursorKey(t.Context(), &ingestv1.GetCursorKeyRequest{})
+	require.ErrorIs(t, err, keystate.ErrNotCurrent)
 }

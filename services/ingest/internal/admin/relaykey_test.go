@@ -1,11 +1,14 @@
 package admin_test
 
 import (
+	"context"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
+	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/relaykey"
@@ -13,13 +16,19 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
 
+// register calls fn with a connection that has ingest's role.
+func register(t *testing.T, f *storetest.Fixture, fn func(context.Context, *pgx.Conn) error) error {
+	t.Helper()
+	return f.Events.WithConn(t.Context(), func(conn *pgx.Conn) error { return fn(t.Context(), conn) })
+}
+
 // restart makes f sign with the named key and registers that key.
 func restart(t *testing.T, f *storetest.Fixture, name, previous string) *relaykey.Store {
 	t.Helper()
 	key := nostrtest.Key(name)
 	f.Configure(func(c *storetest.Config) { c.Events.Key = key })
 	s := relaykey.New(f.Events, key, nostrtest.PubKey(previous))
-	require.NoError(t, s.Register(t.Context()))
+	require.NoError(t, register(t, f, s.Register))
 	return s
 }
 
@@ -42,12 +51,11 @@ func resign(t *testing.T, s *relaykey.Store) (found int, finished bool) {
 	return found, finished
 }
 
-func TestRegister_DetectsMismatch(t *testing.T) {
+func TestRegister_RefusesOtherKeys(t *testing.T) {
 	t.Parallel()
 	f := storetest.New(t)
 	keyless := relaykey.New(f.Events, nil, nostr.PubKey{})
-	require.NoError(t, keyless.Register(t.Context()))
-	require.NoError(t, keyless.Check(t.Context()))
+	require.NoError(t, register(t, f, keyless.Register))
 	for _, step := range []struct{ key, previous, current string }{
 		{"a", "none", "a"},
 		{"b", "none", "a"},
@@ -56,15 +64,50 @@ func TestRegister_DetectsMismatch(t *testing.T) {
 		{"a", "b", "b"}, // a retired key cannot return
 		{"b", "a", "b"},
 	} {
-		err := restart(t, f, step.key, step.previous).Check(t.Context())
+		err := register(t, f, relaykey.New(f.Events, nostrtest.Key(step.key), nostrtest.PubKey(step.previous)).Register)
 		if step.key == step.current {
 			require.NoError(t, err, step)
 		} else {
-			require.ErrorContains(t, err, nostrtest.PubKey(step.current).String(), step)
+			require.ErrorIs(t, err, keystate.ErrNotCurrent, step)
+			require.ErrorContains(t, err, "previous-relay-pubkey="+nostrtest.PubKey(step.current).String(), step)
 		}
 	}
-	require.NoError(t, keyless.Register(t.Context()))
-	require.Error(t, keyless.Check(t.Context()))
+	require.ErrorIs(t, register(t, f, keyless.Register), keystate.ErrNotCurrent)
+}
+
+func TestKeyring_EncryptsOnlyWithTheCurrentSecret(t *testing.T) {
+	t.Parallel()
+	f := storetest.New(t)
+	start := func(lostID string, names ...string) (*escrow.Keyring, error) {
+		secrets := ""
+		for _, name := range names {
+			secrets += nostrtest.Key(name).Hex() + ","
+		}
+		k, err := escrow.NewKeyring(secrets)
+		require.NoError(t, err)
+		return k, register(t, f, func(ctx context.Context, conn *pgx.Conn) error { return k.Register(ctx, conn, lostID) })
+	}
+	for _, names := range [][]string{{}, {"old"}, {"old", "new"}, {"new", "old"}} {
+		_, err := start("", names...)
+		require.NoError(t, err, names)
+	}
+	for _, names := range [][]string{{}, {"old"}, {"other"}, {"other", "old"}} {
+		_, err := start("", names...)
+		require.ErrorIs(t, err, keystate.ErrNotCurrent, names)
+	}
+
+	rolledBack, err := start("", "old", "new")
+	require.NoError(t, err)
+	sealed, err := rolledBack.Seal("text")
+	require.NoError(t, err)
+	current, err := start("", "new")
+	require.NoError(t, err)
+	_, err = current.Open(sealed)
+	require.NoError(t, err)
+	require.Equal(t, rolledBack.IDs()[:1], rolledBack.PreviousIDs())
+
+	_, err = start(current.HexIDs()[0], "other")
+	require.NoError(t, err, "a lost secret can be replaced")
 }
 
 func TestResign_ReplacesState(t *testing.T) {
@@ -93,8 +136,10 @@ func TestResign_ReplacesState(t *testing.T) {
 	_, finished = resign(t, current)
 	require.True(t, finished)
 
-	// A replica with the old key returns and changes the member list.
-	restart(t, f, "old", "none")
+	// A restore brings back state that the old key has signed.
+	f.Configure(func(c *storetest.Config) { c.Events.Key = nostrtest.Key("old") })
+	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.relay_keys SET active_until = now() WHERE state = 'retired'`)
+	require.NoError(t, err)
 	f.PutMember(f.Community, "bob", policy.RoleMember)
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 13534`))
 	resign(t, current)

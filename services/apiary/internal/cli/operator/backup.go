@@ -56,16 +56,15 @@ func (c *Backup) Run(ctx context.Context, env command.Env) error {
 	if err := c.removeAbandoned(); err != nil {
 		env.Notef("warning: remove partial archives: %v", err)
 	}
-	var keys map[string]string
-	if !c.NoKeys {
-		if keys, err = c.keys(); err != nil {
-			return err
-		}
+	storage, err := c.resolve(ctx)
+	if err != nil {
+		return err
 	}
-	return c.with(ctx, env, false, func(relay *backup.Relay) (err error) {
-		if !c.NoKeys && (keys[backup.RelayKey] == "" || keys[backup.AuditKey] == "") {
-			relay.Warnf("the archive lacks a key; set --ingest.relay-key and --audit.signing-key, or --no-keys")
-		}
+	keys := storage.keys
+	if c.NoKeys {
+		keys = nil
+	}
+	return storage.with(ctx, env, false, func(relay *backup.Relay) (err error) {
 		if !c.NoKeys && c.Community != "" {
 			relay.Warnf("the archive holds the keys of the whole relay; use --no-keys for a tenant's copy")
 		}

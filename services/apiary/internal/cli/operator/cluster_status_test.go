@@ -192,14 +192,11 @@ VALUES ('stopped', 0, 1, now(), 'broken')`)
 			r.start()
 			r.cfg.Shared.MaxLimit = 800
 			r.cfg.Ingest.PresenceReplicas = 3
-			r.cfg.Audit.SigningKey = config.Secret{}
 			r.cfg.Media.S3 = s3test.New(r)
 			r.cfg.Media.S3.SecretKey = config.NewSecret("wrong")
 		}, []string{
 			`ERROR settings: max-limit differs: "1000" on .*; "800" on `,
 			`ERROR presence: .*replication factor is 1 instead of 3`,
-			`ERROR settings: audit.signing-key differs`,
-			`WARNING audit-key: `,
 			`ERROR settings: media.s3.bucket differs`,
 			`ERROR object-store: .*check s3.access-key`,
 		}},
@@ -209,11 +206,12 @@ VALUES ('stopped', 0, 1, now(), 'broken')`)
 			r.host.NATS.URL = config.NewSecret(r.nats.URL())
 			r.host.SecretFlags = []string{"auth.key"}
 			r.cfg.Ingest.RelayKey = config.NewSecret(strings.Repeat("0", 63) + "1")
+			r.cfg.Audit.SigningKey = config.Secret{}
 			r.exec(`UPDATE ingest.backup_state SET snapshot_at = now() - interval '2 days'`)
 		}, []string{
 			`ERROR keys: the relay key is a published`, `WARNING secrets: --auth.key `, `WARNING tls: `,
 			`WARNING nats-auth: `, `WARNING nats-tls: `, `WARNING nats-cluster: `, `WARNING postgres-login: `,
-			`WARNING postgres-standby: `, `WARNING backups: `, `WARNING trusted-proxies: `,
+			`WARNING postgres-standby: `, `WARNING backups: `, `WARNING audit-key: `, `WARNING trusted-proxies: `,
 			`WARNING quotas: .*connections`, `WARNING quotas: .*\n  Fix: Set --ingest.community-quota`,
 		}},
 		"test email without a server": {func(r *relay) { r.doctor.Email = "olga@example.com" }, []string{

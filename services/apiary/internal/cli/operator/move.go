@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"fmt"
 	"bufio"
 	"context"
 	"errors"
@@ -43,16 +44,20 @@ func (c *Move) Run(ctx context.Context, env command.Env) error {
 	case c.URL.IsSet() && c.Ingest == "" && c.Data == "" && !c.Abandon:
 		return command.Usagef("--postgres.url requires --ingest")
 	}
-	keys, err := c.keys()
+	from, err := c.resolve(ctx)
 	if err != nil {
 		return err
 	}
-	to := &StorageFlags{
+	toFlags := &StorageFlags{
 		DataConfig: boot.DataConfig{Data: c.ToData}, URL: c.ToURL, S3: c.ToS3, AllowDamaged: c.AllowDamaged,
 	}
-	return c.with(ctx, env, false, func(source *backup.Relay) error {
+	to, err := toFlags.resolve(ctx)
+	if err != nil {
+		return fmt.Errorf("target: %w", err)
+	}
+	return from.with(ctx, env, false, func(source *backup.Relay) error {
 		return to.with(ctx, env, false, func(target *backup.Relay) error {
-			move := &backup.Move{Source: source, Target: target, Host: string(c.Host), Keys: keys}
+			move := &backup.Move{Source: source, Target: target, Host: string(c.Host), Keys: from.keys}
 			if !c.Abandon {
 				return c.move(ctx, env, move)
 			}

@@ -17,7 +17,11 @@ type Objects struct {
 
 // Run implements command.Command. It fails if an object is missing.
 func (c *Objects) Run(ctx context.Context, env command.Env) error {
-	return c.with(ctx, env, false, func(relay *backup.Relay) error {
+	storage, err := c.resolve(ctx)
+	if err != nil {
+		return err
+	}
+	return storage.with(ctx, env, false, func(relay *backup.Relay) error {
 		mismatches := []backup.Mismatch{}
 		var orphans []string
 		stored, err := relay.CompareObjects(ctx, func(m backup.Mismatch) error {

@@ -52,6 +52,9 @@ func (c *Restore) Run(ctx context.Context, env command.Env) error {
 	}
 	bar := progress.Bytes(env.Progress(), "reading", size)
 	archive, err := c.open(io.TeeReader(in, bar))
+	if err == nil {
+		err = c.repairKeys(env, archive)
+	}
 	status := "restored"
 	switch {
 	case err != nil:
@@ -62,7 +65,7 @@ func (c *Restore) Run(ctx context.Context, env command.Env) error {
 			err = writeKeys(env, c.KeysDir, archive)
 		}
 	default:
-		err = c.with(ctx, env, true, func(relay *backup.Relay) error { return c.restore(ctx, env, relay, archive) })
+		err = c.restore(ctx, env, archive)
 	}
 	_ = bar.Close()
 	if err != nil {
@@ -126,21 +129,35 @@ func (c *Restore) open(in io.Reader) (*backup.Archive, error) {
 	return archive, nil
 }
 
-func (c *Restore) restore(ctx context.Context, env command.Env, relay *backup.Relay, archive *backup.Archive) error {
-	own, err := c.keys()
-	dir := c.KeysDir
-	if err == nil && dir == "" && !c.URL.IsSet() {
-		dir, err = c.Dir()
+// repairKeys keeps a key that was not current at the time of the backup from being restored.
+func (c *Restore) repairKeys(env command.Env, archive *backup.Archive) error {
+	err := archive.RepairKeys(c.givenKeys())
+	if err == nil {
+		return nil
 	}
+	if !c.AllowDamaged {
+		return fmt.Errorf("%w, or use --allow-damaged to continue without it", err)
+	}
+	env.Notef("warning: %v", err)
+	return nil
+}
+
+func (c *Restore) restore(ctx context.Context, env command.Env, archive *backup.Archive) error {
+	storage, err := c.resolve(ctx)
 	if err != nil {
 		return err
 	}
-	// This comes first, so that the operator can still cancel.
-	if key := own[backup.AuditKey]; !c.Beside && key != archive.Keys[backup.AuditKey] && (key != "" || dir == "") {
-		relay.Warnf("unless the relay uses the original audit key, each restored audit log gets a log.resigned entry; " +
-			"extract the keys with --check --keys-dir")
+	dir := c.KeysDir
+	if dir == "" && storage.url == "" {
+		dir = storage.dir
 	}
-	if err := relay.Restore(ctx, archive); err != nil {
+	// This comes first, so that the operator can still cancel.
+	if key := storage.keys[backup.AuditKey]; !c.Beside && key != archive.Keys[backup.AuditKey] && (key != "" || dir == "") {
+		env.Notef("warning: the relay may have other keys than the archive, in which case each restored audit log gets " +
+			"a log.resigned entry; before a new relay's first start, extract the keys with --check --keys-dir")
+	}
+	err = storage.with(ctx, env, true, func(relay *backup.Relay) error { return relay.Restore(ctx, archive) })
+	if err != nil {
 		return err
 	}
 	if err := writeKeys(env, dir, archive); err != nil {

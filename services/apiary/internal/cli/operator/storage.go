@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore/marker"
+	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
@@ -25,16 +29,17 @@ import (
 
 const postgresStopTimeout = time.Minute
 
-// StorageFlags locate a relay's data. They have the same names as the server's settings.
+// StorageFlags locate a relay's data. They have the same names as the server's settings, and default to the
+// settings of the server that runs in the data directory.
 type StorageFlags struct {
 	boot.DataConfig `embed:""`
 
-	URL          config.Secret   `name:"postgres.url" help:"Postgres URL of the database's owner. By default, the server in the data directory is used." env:"DATABASE_URL" placeholder:"URL"`
+	URL          config.Secret   `name:"postgres.url" help:"Postgres URL of the database's owner. By default, it is the database of the server in the data directory." env:"DATABASE_URL" placeholder:"URL"`
 	S3           objstore.Config `embed:"" prefix:"media.s3."`
-	RelayKey     config.Secret   `name:"ingest.relay-key" help:"The relay's secret key. By default, it is read from the data directory." placeholder:"HEX"`
-	AuditKey     config.Secret   `name:"audit.signing-key" help:"The relay's audit key. By default, it is read from the data directory." placeholder:"HEX"`
-	EscrowSecret config.Secret   `name:"ingest.escrow-secret" help:"The secret for people's keys. By default, it is read from the data directory." placeholder:"SECRET"`
-	AllowDamaged bool            `help:"Continue despite missing or modified files or a broken audit log." env:"-"`
+	RelayKey     config.Secret   `name:"ingest.relay-key" help:"The relay's secret key. By default, it comes from the running server or the data directory." placeholder:"HEX"`
+	AuditKey     config.Secret   `name:"audit.signing-key" help:"The relay's audit key. By default, it comes from the running server or the data directory." placeholder:"HEX"`
+	EscrowSecret config.Secret   `name:"ingest.escrow-secret" help:"The secret for people's keys. By default, it comes from the running server or the data directory." placeholder:"SECRET"`
+	AllowDamaged bool            `help:"Continue despite missing or modified files, a broken audit log or a wrong key in the archive." env:"-"`
 }
 
 // hostname is a flag that holds a normalized hostname.
@@ -47,26 +52,84 @@ func (h *hostname) UnmarshalText(text []byte) error {
 	return err
 }
 
-// keys returns the relay's secret keys by name.
-func (f *StorageFlags) keys() (map[string]string, error) {
+// storage holds the settings with which a command opens a relay's data.
+type storage struct {
+	dir string
+	// url is empty for the database in dir.
+	url string
+	s3  objstore.Config
+	// keys holds the secret keys by name. The caller must compare them with the database.
+	keys         map[string]string
+	allowDamaged bool
+}
+
+// givenKeys returns the keys that flags or variables have set, by name.
+func (f *StorageFlags) givenKeys() map[string]string {
+	return map[string]string{
+		backup.RelayKey:  strings.TrimSpace(f.RelayKey.Reveal()),
+		backup.AuditKey:  strings.TrimSpace(f.AuditKey.Reveal()),
+		backup.EscrowKey: strings.TrimSpace(f.EscrowSecret.Reveal()),
+	}
+}
+
+// resolve completes the flags with the settings of the running server. It reads the key files only if no server
+// runs, because a server may have been given other keys.
+func (f *StorageFlags) resolve(ctx context.Context) (*storage, error) {
+	if !f.hasDataDir() && f.S3.Bucket == "" {
+		return nil, command.Usagef("--postgres.url requires the location of the files; set --media.s3.bucket or --data")
+	}
+	if err := postgres.CheckURL(f.URL); err != nil {
+		return nil, command.Usagef("postgres: %w", err)
+	}
 	dir, err := f.Dir()
 	if err != nil {
 		return nil, err
 	}
-	keys := map[string]string{
-		backup.RelayKey: f.RelayKey.Reveal(), backup.AuditKey: f.AuditKey.Reveal(), backup.EscrowKey: f.EscrowSecret.Reveal(),
+	s := &storage{dir: dir, url: f.URL.Reveal(), s3: f.S3, keys: f.givenKeys(), allowDamaged: f.AllowDamaged}
+	if !f.hasDataDir() {
+		return s, nil
 	}
-	for _, name := range backup.KeyNames() {
-		if keys[name] == "" && f.hasDataDir() {
-			text, err := os.ReadFile(keyFile(dir, name))
-			if err != nil && !errors.Is(err, os.ErrNotExist) {
-				return nil, err
-			}
-			keys[name] = string(text)
+	server, err := serve.ReadStorage(ctx, dir)
+	switch {
+	case err != nil:
+		return nil, err
+	case server == nil:
+		return s, s.readKeyFiles()
+	}
+	s.inherit(server)
+	return s, nil
+}
+
+// inherit takes the settings that s lacks from a running server.
+func (s *storage) inherit(server *serve.Storage) {
+	s.url = cmp.Or(s.url, server.PostgresURL)
+	if s.s3.Bucket == "" {
+		s.s3 = objstore.Config{
+			Bucket: server.Bucket, Endpoint: server.Endpoint, Region: server.Region,
+			AccessKey: config.NewSecret(server.AccessKey), SecretKey: config.NewSecret(server.SecretKey),
 		}
-		keys[name] = strings.TrimSpace(keys[name])
 	}
-	return keys, nil
+	for name, key := range map[string]string{
+		backup.RelayKey: server.RelayKey, backup.AuditKey: server.AuditKey,
+		backup.EscrowKey: server.EscrowSecret, backup.OperatorKey: server.OperatorKey,
+	} {
+		s.keys[name] = cmp.Or(s.keys[name], strings.TrimSpace(key))
+	}
+}
+
+// readKeyFiles takes the keys that s lacks from the data directory.
+func (s *storage) readKeyFiles() error {
+	for _, name := range backup.KeyNames() {
+		if s.keys[name] != "" {
+			continue
+		}
+		text, err := os.ReadFile(keyFile(s.dir, name))
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+		s.keys[name] = strings.TrimSpace(string(text))
+	}
+	return nil
 }
 
 func keyFile(dir, name string) string { return filepath.Join(dir, name+".key") }
@@ -74,19 +137,11 @@ func keyFile(dir, name string) string { return filepath.Join(dir, name+".key") }
 // hasDataDir is false if the default data directory may be unrelated to the database.
 func (f *StorageFlags) hasDataDir() bool { return f.Data != "" || !f.URL.IsSet() }
 
-// with calls do with the relay's storage. If create is set, it initializes a new database.
-func (f *StorageFlags) with(ctx context.Context, env command.Env, create bool, do func(*backup.Relay) error) error {
-	if !f.hasDataDir() && f.S3.Bucket == "" {
-		return command.Usagef("--postgres.url requires the location of the files; set --media.s3.bucket or --data")
-	}
-	if err := postgres.CheckURL(f.URL); err != nil {
-		return command.Usagef("postgres: %w", err)
-	}
-	dir, err := f.Dir()
-	if err != nil {
-		return err
-	}
-	objects, err := objstore.New(f.S3, filepath.Join(dir, "media")) // see boot.Env.DataDir
+// with calls do with the relay's storage, unless the database names another object store. If create is set, it
+// initializes a new database.
+func (s *storage) with(ctx context.Context, env command.Env, create bool, do func(*backup.Relay) error) error {
+	mediaDir := filepath.Join(s.dir, "media") // see boot.Env.DataDir
+	objects, err := objstore.New(s.s3, mediaDir)
 	if err != nil {
 		return err
 	}
@@ -106,18 +161,24 @@ func (f *StorageFlags) with(ctx context.Context, env command.Env, create bool, d
 		if err == nil && version == 0 && create {
 			err = postgres.Migrate(ctx, url)
 		}
+		if err == nil && version == schema.Version() { // package backup refuses other versions
+			err = marker.Check(ctx, db, objects, marker.Location(s.s3, mediaDir))
+		}
 		if err != nil {
 			return err
 		}
 		return do(&backup.Relay{
-			DB: db, Objects: objects, AllowDamaged: f.AllowDamaged,
+			DB: db, Objects: objects, AllowDamaged: s.allowDamaged,
 			Warnf: func(format string, args ...any) { env.Notef("warning: "+format, args...) },
 		})
 	}
-	if f.URL.IsSet() {
-		return connect(f.URL.Reveal())
+	if s.url != "" {
+		return connect(s.url)
 	}
-	return withLocalPostgres(ctx, dir, create, connect)
+	if err := serve.CheckLocalDatabase(s.dir); err != nil {
+		return err
+	}
+	return withLocalPostgres(ctx, s.dir, create, connect)
 }
 
 // withLocalPostgres uses the all-in-one's Postgres, and runs it if the all-in-one is stopped.
@@ -130,7 +191,7 @@ func withLocalPostgres(ctx context.Context, path string, create bool, do func(ur
 	if _, running := errors.AsType[*datadir.LockedError](err); running {
 		url, err := local.RunningURL(pgDir)
 		if err != nil {
-			return fmt.Errorf("%w; set --postgres.url if the server uses an external database", err)
+			return err
 		}
 		return do(url)
 	} else if err != nil {

@@ -255,7 +255,7 @@ func (im *copier) advise() {
 	report := im.to.Report
 	if im.to.Community != 0 && im.to.RelayKey != im.keys[0] {
 		report.Notef("This relay does not use Buzz's key, so Buzz's clients will show old workflow messages as the " +
-			"relay's. To adopt it, set --ingest.relay-key to BUZZ_RELAY_PRIVATE_KEY.")
+			"relay's. To adopt it, rotate --ingest.relay-key to BUZZ_RELAY_PRIVATE_KEY.")
 	}
 	if im.Buzz.SourceHost != "" && im.Buzz.SourceHost != im.Host {
 		report.Notef("Messages link to files at %s. Keep that host as an alias with \"apiary community alias\".",

@@ -43,18 +43,22 @@ type Overlays struct {
 
 	db  *events.Store
 	key *nostr.SecretKey
+	keyCurrent func() error
 	now func() time.Time
 }
 
-// NewOverlays returns an Overlays. If key is nil, it signs nothing.
-func NewOverlays(db *events.Store, key *nostr.SecretKey, now func() time.Time) *Overlays {
-	return &Overlays{db: db, key: key, now: now}
+// NewOverlays returns an Overlays. If key is nil, it signs nothing. While keyCurrent fails, it does not use the key.
+func NewOverlays(db *events.Store, key *nostr.SecretKey, keyCurrent func() error, now func() time.Time) *Overlays {
+	return &Overlays{db: db, key: key, keyCurrent: keyCurrent, now: now}
 }
 
 // GetRelayKey implements ingestv1.OverlayServiceServer.
 func (s *Overlays) GetRelayKey(context.Context, *ingestv1.GetRelayKeyRequest) (*ingestv1.GetRelayKeyResponse, error) {
 	if s.key == nil {
 		return &ingestv1.GetRelayKeyResponse{}, nil
+	}
+	if err := s.keyCurrent(); err != nil {
+		return nil, err
 	}
 	pubkey := s.key.PubKey()
 	return &ingestv1.GetRelayKeyResponse{Pubkey: pubkey[:]}, nil
@@ -67,6 +71,9 @@ func (s *Overlays) GetCursorKey(
 	if s.key == nil {
 		return &ingestv1.GetCursorKeyResponse{}, nil
 	}
+	if err := s.keyCurrent(); err != nil {
+		return nil, err
+	}
 	key, err := hkdf.Key(sha256.New, []byte(s.key.Hex()), nil, "apiary subscription cursor", sha256.Size)
 	return &ingestv1.GetCursorKeyResponse{Key: key}, err
 }
@@ -77,6 +84,9 @@ func (s *Overlays) SignOverlays(
 ) (*ingestv1.SignOverlaysResponse, error) {
 	if s.key == nil {
 		return nil, errCannotSign
+	}
+	if err := s.keyCurrent(); err != nil {
+		return nil, err
 	}
 	if n := len(req.GetOverlays()); n > maxOverlays {
 		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many overlays: %d (maximum %d)", n, maxOverlays))

@@ -64,6 +64,8 @@ type Deps struct {
 	Store StateReader
 	// Key is the relay key. If it is nil, GetPresence fails and departures are not published.
 	Key *nostr.SecretKey
+	// KeyCurrent, if set, fails while Key must not sign.
+	KeyCurrent func() error
 	// Now timestamps announcements and signed events.
 	Now func() time.Time
 	// Log should be sampled, because an outage fails every call.

@@ -180,6 +180,11 @@ type userStatus struct {
 
 // sign returns a relay-signed presence event. at is in Unix seconds.
 func (s *Service) sign(k userKey, status string, at int64) (*nostr.Event, error) {
+	if s.KeyCurrent != nil {
+		if err := s.KeyCurrent(); err != nil {
+			return nil, err
+		}
+	}
 	ev := &nostr.Event{
 		Kind: nostr.KindPresence, CreatedAt: at, Content: status, Tags: nostr.Tags{{"p", k.pubkey.String()}},
 	}

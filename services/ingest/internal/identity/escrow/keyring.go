@@ -1,6 +1,9 @@
 package escrow
 
 import (
+	"sync/atomic"
+	"encoding/hex"
+	"context"
 	"bytes"
 	"crypto/cipher"
 	"crypto/hkdf"
@@ -11,8 +14,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jackc/pgx/v5"
 	"golang.org/x/crypto/chacha20poly1305"
 
+	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 )
 
@@ -37,10 +42,11 @@ var (
 type Keyring struct {
 	ids     [][]byte
 	ciphers []cipher.AEAD // parallel to ids
+	current atomic.Int64  // the index of the secret that encrypts
 }
 
 // NewKeyring parses secrets that are separated by commas or white space. The first is the current
-// one. Without any, Seal and Open return ErrNoSecret.
+// one until Register finds otherwise. Without any, Seal and Open return ErrNoSecret.
 func NewKeyring(secrets string) (*Keyring, error) {
 	k := &Keyring{}
 	for secret := range strings.FieldsSeq(strings.ReplaceAll(secrets, ",", " ")) {
@@ -66,10 +72,11 @@ func (k *Keyring) Seal(text string, labels ...string) ([]byte, error) {
 	if len(k.ids) == 0 {
 		return nil, ErrNoSecret
 	}
+	current := k.current.Load()
 	head := make([]byte, headBytes)
-	copy(head, k.ids[0])
+	copy(head, k.ids[current])
 	_, _ = rand.Read(head[idBytes:]) // never fails
-	return k.ciphers[0].Seal(head, head[idBytes:], []byte(text), fmt.Appendf(nil, "%+q", labels)), nil
+	return k.ciphers[current].Seal(head, head[idBytes:], []byte(text), fmt.Appendf(nil, "%+q", labels)), nil
 }
 
 // Open decrypts the result of Seal, or returns ErrSealed.
@@ -103,5 +110,39 @@ func (k *Keyring) Reseal(sealed []byte, labels ...string) ([]byte, error) {
 // IDs returns the IDs of all secrets, and is never nil. A sealed value starts with the 4-byte ID of its secret.
 func (k *Keyring) IDs() [][]byte { return append([][]byte{}, k.ids...) }
 
+// HexIDs is like IDs, in the form that package keystate uses.
+func (k *Keyring) HexIDs() []string {
+	ids := make([]string, len(k.ids))
+	for i, id := range k.ids {
+		ids[i] = hex.EncodeToString(id)
+	}
+	return ids
+}
+
 // PreviousIDs is like IDs, without the current secret.
-func (k *Keyring) PreviousIDs() [][]byte { return k.IDs()[min(len(k.ids), 1):] }
+func (k *Keyring) PreviousIDs() [][]byte {
+	current := int(k.current.Load())
+	return slices.Delete(k.IDs(), current, min(current+1, len(k.ids)))
+}
+
+// Register makes the first secret current, if the list also has the secret that it replaces or lostID names that
+// secret. If the first secret is retired, the keyring uses the current one instead. For example, a replica with
+// "OLD,NEW" encrypts with NEW once another replica has started with "NEW,OLD". Register returns an error that
+// matches keystate.ErrNotCurrent if the list lacks the current secret.
+func (k *Keyring) Register(ctx context.Context, conn *pgx.Conn, lostID string) error {
+	ids := k.HexIDs()
+	first := ""
+	if len(ids) > 0 {
+		first = ids[0]
+	}
+	current, err := keystate.Escrow.Register(ctx, conn, first, append(slices.Clip(ids), lostID)...)
+	if i := slices.Index(ids, current); i >= 0 {
+		k.current.Store(int64(i))
+		return nil
+	}
+	if errors.Is(err, keystate.ErrNotCurrent) {
+		return fmt.Errorf("%w, which loses all that the current secret has encrypted; "+
+			"to keep that, list the new secret and then the current one", err)
+	}
+	return err
+}

@@ -1,0 +1,211 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/keystate"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/audit"
+	"github.com/apiary-relay/apiary/services/ingest"
+)
+
+// Names of the secret keys. The all-in-one stores each one in NAME.key.
+const (
+	RelayKey    = "relay"
+	AuditKey    = "audit"
+	EscrowKey   = "escrow"
+	OperatorKey = "operator"
+)
+
+// KeyNames lists the keys that an archive can hold.
+func KeyNames() []string { return []string{RelayKey, AuditKey, EscrowKey, OperatorKey} }
+
+// sqlEscrowSecrets lists the escrow secrets that community $1 depends on, or that any does if $1 is 0.
+const sqlEscrowSecrets = `
+SELECT ARRAY(SELECT DISTINCT encode(substr(sealed, 1, 4), 'hex') FROM (
+    SELECT community_id, client_secret FROM ingest.identity_providers
+    UNION ALL SELECT community_id, unnest(ARRAY[escrowed_key, refresh_token]) FROM ingest.people
+    UNION ALL SELECT community_id, sealed_key FROM ingest.hosted_agents
+) AS q (community_id, sealed) WHERE sealed IS NOT NULL AND $1::bigint IN (0, community_id))`
+
+// recordedKey is a key whose state the database records.
+type recordedKey struct {
+	*keystate.Kind
+
+	name string
+	// ids returns the IDs of the keys in a value of the setting, which is not empty.
+	ids func(value string) ([]string, error)
+	// states returns the field of a manifest that holds the source's states.
+	states func(*Manifest) *keystate.States
+	// sqlAdopt records the source's key $1, whose state there was $2.
+	sqlAdopt string
+}
+
+var recordedKeys = []recordedKey{
+	{
+		Kind: keystate.Relay, name: RelayKey, states: func(m *Manifest) *keystate.States { return &m.RelayKeys },
+		ids: func(value string) ([]string, error) {
+			key, err := nostr.ParseSecretKey(value)
+			if err != nil {
+				return nil, err
+			}
+			return []string{key.PubKey().String()}, nil
+		},
+		// Makes ingest sign the key's state events again, unless it is ingest's own key.
+		sqlAdopt: `
+INSERT INTO ingest.relay_keys AS k (pubkey, state, active_until)
+VALUES (decode($1, 'hex'), replace($2, 'current', 'stray'), clock_timestamp() + interval '1 minute')
+ON CONFLICT (pubkey) DO UPDATE
+SET active_until = excluded.active_until, state = CASE k.state WHEN 'stray' THEN excluded.state ELSE k.state END
+WHERE k.state <> 'current'`,
+	},
+	{
+		Kind: keystate.Audit, name: AuditKey, states: func(m *Manifest) *keystate.States { return &m.AuditKeys },
+		ids: func(value string) ([]string, error) {
+			id, err := audit.KeyID(value)
+			return []string{id}, err
+		},
+		sqlAdopt: `
+INSERT INTO audit.signing_keys SELECT decode($1, 'hex'), $2::text WHERE $2 = 'retired' ON CONFLICT DO NOTHING`,
+	},
+	{
+		Kind: keystate.Escrow, name: EscrowKey, states: func(m *Manifest) *keystate.States { return &m.EscrowSecrets },
+		ids: ingest.EscrowIDs,
+		sqlAdopt: `
+INSERT INTO ingest.escrow_secrets SELECT decode($1, 'hex'), $2::text WHERE $2 = 'retired' ON CONFLICT DO NOTHING`,
+	},
+}
+
+// check fails unless value, which may be empty, holds the current key.
+func (k recordedKey) check(states keystate.States, value string) error {
+	if value == "" {
+		return k.Check(states, "")
+	}
+	ids, err := k.ids(value)
+	switch {
+	case err != nil:
+		return fmt.Errorf("the %s is malformed: %w", k.Name, err)
+	case len(ids) == 0:
+		return k.Check(states, "")
+	case slices.Contains(ids, states.Current()):
+		return nil
+	}
+	return k.Check(states, ids[0])
+}
+
+// readKeyStates fills in the states of the keys.
+func (m *Manifest) readKeyStates(ctx context.Context, db stmt.DB) (err error) {
+	for _, k := range recordedKeys {
+		if *k.states(m), err = k.Read(ctx, db); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkBackupKeys fails unless m has every current key, or is meant to have no keys.
+func (m *Manifest) checkBackupKeys() error {
+	if m.Keys == nil {
+		return nil
+	}
+	var errs []error
+	for _, k := range recordedKeys {
+		if err := k.check(*k.states(m), m.Keys[k.name]); err != nil {
+			errs = append(errs, fmt.Errorf("%w; set %s as for the relay, or use --no-keys", err, k.Setting))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// RepairKeys finds each key in the archive that was not current when the archive was written, which release 0.5.0
+// allowed. It takes the current key from given, which holds keys by name, or else removes the key from the archive
+// and returns an error.
+func (m *Manifest) RepairKeys(given map[string]string) error {
+	var errs []error
+	for _, k := range recordedKeys {
+		states := *k.states(m)
+		err := k.check(states, m.Keys[k.name])
+		switch {
+		case err == nil, m.Keys[k.name] == "":
+		case given[k.name] != "" && k.check(states, given[k.name]) == nil:
+			m.Keys[k.name] = given[k.name]
+		default:
+			delete(m.Keys, k.name)
+			errs = append(errs, fmt.Errorf("the archive holds the wrong key: %w; set %s to the key with the ID %s",
+				err, k.Setting, states.Current()))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// checkTargetKeys fails if the relay uses a key that the archive's relay had retired.
+func (s *restore) checkTargetKeys(ctx context.Context) error {
+	for _, k := range recordedKeys {
+		own, err := k.Read(ctx, s.DB)
+		if err != nil {
+			return err
+		}
+		if (*k.states(&s.archive.Manifest))[own.Current()] != keystate.Retired {
+			continue
+		}
+		err = fmt.Errorf("this relay's %s was retired before the backup; rotate to the archive's key first", k.Name)
+		if err := s.damaged(err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// adoptKeys makes the archive's keys current in a database that has none, so that the relay cannot start with
+// other keys by mistake. An archive without keys leaves the choice to the first start.
+func (s *restore) adoptKeys(ctx context.Context) error {
+	for _, k := range recordedKeys {
+		current := k.states(&s.archive.Manifest).Current()
+		if current == "" || s.archive.Keys[k.name] == "" {
+			continue
+		}
+		if err := k.Adopt(ctx, s.tx, current); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// queueKeyStates records the source's retired keys, and the relay keys that have signed its events.
+func (m *Manifest) queueKeyStates(b *pgx.Batch) {
+	for _, k := range recordedKeys {
+		for id, state := range *k.states(m) {
+			b.Queue(k.sqlAdopt, id, string(state))
+		}
+	}
+}
+
+// warnOfEscrowSecrets warns if m's escrow secrets cannot decrypt all values of its communities.
+func (r *Relay) warnOfEscrowSecrets(ctx context.Context, tx pgx.Tx, m *Manifest) error {
+	if m.Keys == nil {
+		return nil
+	}
+	var community tenant.ID
+	if !m.Full {
+		community = m.Communities[0].ID
+	}
+	var needed []string
+	if err := tx.QueryRow(ctx, sqlEscrowSecrets, community).Scan(&needed); err != nil {
+		return fmt.Errorf("list escrow secrets: %w", err)
+	}
+	held, _ := ingest.EscrowIDs(m.Keys[EscrowKey]) // checkBackupKeys has parsed them
+	missing := slices.DeleteFunc(needed, func(id string) bool { return slices.Contains(held, id) })
+	if len(missing) > 0 {
+		r.Warnf("the archive lacks the escrow secrets with the IDs %s, so some escrowed keys or tokens in it cannot be "+
+			"decrypted; add them to --ingest.escrow-secret", strings.Join(missing, ", "))
+	}
+	return nil
+}
