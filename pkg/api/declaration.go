@@ -6,6 +6,7 @@ import "time"
 // declared setting cannot be changed in any other way. The declaration replaces the relay's
 // previous declaration: a setting that is no longer declared keeps its value, and can be changed
 // again. Applying the same declaration twice changes nothing.
+// An invalid declaration is an error. A conflict with stored data is not: the result reports it.
 var ApplyDeclaration = define[Declaration, AppliedDeclaration](Route{
 	Pattern: "PUT /operator/communities/declaration", Service: Ingest, Caller: Operator,
 	MaxBody: maxDeclarationBody, Timeout: time.Minute,
@@ -25,7 +26,9 @@ type Declaration struct {
 
 // DeclaredCommunity describes a community. An absent setting is not declared.
 type DeclaredCommunity struct {
-	// Host is the primary hostname. Aliases are added, and never removed.
+	// Host is the primary hostname. Aliases are added, and never removed. An existing community is
+	// renamed if Host is one of its aliases, or if Host is free and its primary hostname is among
+	// Aliases.
 	Host        string   `json:"host"`
 	Aliases     []string `json:"aliases,omitempty"`
 	Name        *string  `json:"name,omitempty"`
@@ -48,7 +51,16 @@ type AppliedDeclaration struct {
 // AppliedCommunity says what a declaration has done to one community.
 type AppliedCommunity struct {
 	Host string `json:"host"`
-	// Status is created, updated, unchanged or undeclared. It is moved or deleted for a community that was
-	// skipped, because it is no longer here.
+	// Status is created, renamed, updated, unchanged, conflict or undeclared. It is moved or
+	// deleted for a community that was skipped, because it is no longer here.
 	Status string `json:"status"`
+	// Conflict says why the community could not be made to match. The rest of its entry has been
+	// applied.
+	Conflict string `json:"conflict,omitempty"`
 }
+
+// The values of AppliedCommunity.Status that need the operator's attention.
+const (
+	StatusConflict   = "conflict"
+	StatusUndeclared = "undeclared"
+)

@@ -37,6 +37,9 @@ var (
 	// ReconnectClients asks a community's clients to connect again.
 	ReconnectClients = operate[CommunityRef, Empty]("POST /operator/communities/reconnect")
 
+	// RenameCommunity changes a community's primary hostname, and keeps the previous one as an
+	// alias.
+	RenameCommunity = operate[RenameRequest, Renamed]("POST /operator/communities/rename")
 	// AddAlias adds a hostname to a community.
 	AddAlias = operate[AliasRequest, Alias]("POST /operator/communities/aliases")
 	// RemoveAlias removes a hostname, and closes the connections that use it.
@@ -273,6 +276,20 @@ type Deletion struct {
 	RequestedAt int64 `json:"requested_at"`
 	// Removed is the number of rows purged so far.
 	Removed uint64 `json:"removed"`
+}
+
+// RenameRequest names a community and its next primary hostname.
+type RenameRequest struct {
+	CommunityRef
+	// NewHost must be normalized. It is either free or one of the community's aliases.
+	NewHost string `json:"new_host"`
+}
+
+// Renamed is the result of changing a community's primary hostname.
+type Renamed struct {
+	Host string `json:"host"`
+	// Status is renamed, or unchanged if the hostname was already the primary one.
+	Status string `json:"status"`
 }
 
 // AliasRequest names a hostname of a community.

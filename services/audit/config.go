@@ -41,8 +41,8 @@ func (c *Config) signingKey() ([]byte, error) {
 // keyIDBytes is the length of a key's ID.
 const keyIDBytes = 8
 
-// KeyID returns the ID under which the database records a value of Config.SigningKey: the first 8 bytes of the
-// key's SHA-256 hash, in hex. It returns "" for the empty value.
+// KeyID returns the ID under which the database records a value of Config.SigningKey: the first 8
+// bytes of the key's SHA-256 hash, in hex. It returns "" for the empty value.
 func KeyID(signingKey string) (string, error) {
 	key, err := (&Config{SigningKey: config.NewSecret(signingKey)}).signingKey()
 	if err != nil || len(key) == 0 {

@@ -7,12 +7,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/boot/database"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
@@ -45,7 +45,8 @@ func Describe(cfg *Config) boot.Descriptor {
 	}
 }
 
-// registerKey compares the signing key with the database, and starts a rotation if the settings ask for one.
+// registerKey compares the signing key with the database, and starts a rotation if the settings ask
+// for one.
 func (c *Config) registerKey(ctx context.Context, conn *pgx.Conn) error {
 	id, _ := KeyID(c.SigningKey.Reveal()) // New reports a malformed key
 	_, err := keystate.Audit.Register(ctx, conn, id, c.PreviousKeyID)

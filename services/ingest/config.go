@@ -129,7 +129,8 @@ func (c *Config) relayKey() (*nostr.SecretKey, error) {
 	return key, nil
 }
 
-// EscrowIDs returns the IDs under which the database records the secrets in a value of Config.EscrowSecret.
+// EscrowIDs returns the IDs under which the database records the secrets in a value of
+// Config.EscrowSecret.
 func EscrowIDs(secrets string) ([]string, error) {
 	keyring, err := escrow.NewKeyring(secrets)
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/declaration"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/diagnose"
 )
 
@@ -77,6 +78,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			key, _ := cfg.relayKey() // New has validated it
 			diagnose.AddChecklist(env.Status, database.Pool(env), env.Bus, key, cfg.CommunityQuota)
 			env.Status.Probes["sign-in"] = s.oidc.Probe
+			env.Status.Probes["declaration"] = declaration.Probe(database.Pool(env))
 			env.Status.Probes["outgoing"] = clusterstatus.ProbeProxies
 			env.Status.Consumers = s.metrics.consumers
 			return s, nil
@@ -84,7 +86,8 @@ func Describe(cfg *Config) boot.Descriptor {
 	}
 }
 
-// registerKeys compares the replica's keys with the database, and starts the rotations that its settings ask for.
+// registerKeys compares the replica's keys with the database, and starts the rotations that its
+// settings ask for.
 func (s *Service) registerKeys(ctx context.Context, conn *pgx.Conn) error {
 	if err := s.relayKeys.Register(ctx, conn); err != nil {
 		return err

@@ -78,7 +78,8 @@ type Deps struct {
 	DB *pgxpool.Pool
 	// Writable, if set, fails while a commit is known to be unable to finish.
 	Writable func() error
-	// KeysCurrent, if set, fails until the database has confirmed the replica's keys. DB must not work until then.
+	// KeysCurrent, if set, fails until the database has confirmed the replica's keys. DB must not
+	// work until then.
 	KeysCurrent func() error
 	// Bus is the NATS connection. The caller closes it after Run has returned.
 	Bus *bus.Bus

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/declaration"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
@@ -54,6 +55,7 @@ func (s *Service) jobs() []lifecycle.Job {
 			s.countHolds,
 			lifecycle.WhileFull(rowPage, s.olderThan(retention.HoldGrace, s.releaseHeldEvents)),
 		)},
+		{Name: "declaration", Local: true, Interval: time.Minute, Step: lifecycle.Once(s.countConflicts)},
 		{Name: "age-metrics", Local: true, Interval: time.Minute, Step: lifecycle.Sequence(
 			sample(s.metrics.backupAge, s.store.BackupAge),
 			sample(s.metrics.sweepLag, s.retention.Lag),
@@ -175,6 +177,14 @@ func (s *Service) applyRetention(ctx context.Context) (more bool, err error) {
 	s.metrics.oldEvents.Add(ctx, deleted.Events)
 	s.metrics.oldFiles.Add(ctx, deleted.Files)
 	return more, err
+}
+
+func (s *Service) countConflicts(ctx context.Context) error {
+	n, err := declaration.CountConflicts(ctx, s.store.Pool)
+	if err == nil {
+		s.metrics.conflicts.Record(ctx, n)
+	}
+	return err
 }
 
 func (s *Service) countHolds(ctx context.Context) (more bool, err error) {

@@ -83,6 +83,7 @@ type metrics struct {
 	approvals   metric.Int64Counter
 	kept        metric.Int64Counter
 	modelTokens metric.Int64Counter
+	conflicts   metric.Int64Gauge
 	holds       metric.Int64Gauge
 	backupAge   metric.Float64Gauge
 	sweepLag    metric.Float64Gauge
@@ -146,6 +147,9 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 	var err error
 	x.batch, err = m.Int64Histogram("apiary_ingest_batch_events", metric.WithDescription("Events in one transaction."),
 		metric.WithExplicitBucketBoundaries(batchBuckets...))
+	errs = append(errs, err)
+	x.conflicts, err = m.Int64Gauge("apiary_ingest_declaration_conflicts",
+		metric.WithDescription("Communities that the latest declaration could not make match."))
 	errs = append(errs, err)
 	x.holds, err = m.Int64Gauge("apiary_ingest_legal_holds", metric.WithDescription("Communities under a legal hold."))
 	errs = append(errs, err)

@@ -1,6 +1,7 @@
 package e2e_test
 
 import (
+	"errors"
 	"net/http"
 	"testing"
 	"time"
@@ -39,12 +40,15 @@ func declareCompany(t *testing.T, c *e2e.Cluster, host string) *declaredCompany 
 	return &declaredCompany{co, api.DeclaredCommunity{Host: host, SignIn: &signIn}}
 }
 
-// tryApply returns the community's status.
+// tryApply returns the community's status, or its conflict as an error.
 func (d *declaredCompany) tryApply() (string, error) {
 	in := api.Declaration{Source: declarationSource, Communities: []api.DeclaredCommunity{d.spec}}
 	out, err := api.ApplyDeclaration.Call(d.Context(), d.c.Operator(d), in)
 	if err != nil {
 		return "", err
+	}
+	if conflict := out.Communities[0].Conflict; conflict != "" {
+		return "", errors.New(conflict)
 	}
 	return out.Communities[0].Status, nil
 }
@@ -96,6 +100,9 @@ func TestDeclaration(t *testing.T) {
 		"keeps what is no longer declared":   keepsUndeclaredSettings,
 		"leaves the lifecycle to operators":  leavesLifecycleAlone,
 		"rejects an invalid declaration":     rejectsInvalidDeclaration,
+		"renames a community":                renamesCommunity,
+		"confines a conflict":                confinesConflict,
+		"narrows sign-in despite a conflict": narrowsSignInDespiteConflict,
 		"passes no ownership to a loose key": passesNoOwnershipToLooseKey,
 	} {
 		t.Run(name, func(t *testing.T) { run(declareCompany(t, c, uuid.NewString()+".example")) })

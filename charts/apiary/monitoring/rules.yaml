@@ -176,6 +176,13 @@ groups:
         annotations:
           summary: "The {{ $labels.consumer }} service has not finished a deletion."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarypurgestalled
+      - alert: ApiaryDeclarationConflict
+        expr: max by (relay) (apiary_ingest_declaration_conflicts{relay!=""}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A community does not match its declaration."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarydeclarationconflict
       # Remove this alert if you do not run "apiary backup". The chart sets the number of hours.
       - alert: ApiaryBackupOverdue
         expr: max by (relay) (apiary_ingest_backup_age_seconds{relay!=""}) / 3600 > 36

@@ -14,7 +14,7 @@
 {{- $declaration := toJson (dict "communities" $communities) }}
 {{- $pod := include "apiary.communitiesPod" (dict "root" . "ctx" $ctx "secrets" $secrets) }}
 {{- $suffix := $m.useHelmHooks | ternary "" (printf "-%s" (sha256sum (printf "%s %s %v %v" $pod $declaration $m.activeDeadlineSeconds $m.backoffLimit) | trunc 8)) }}
-{{- $hook := dict "helm.sh/hook" "post-install,post-upgrade,post-rollback" "helm.sh/hook-weight" "1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $hook := dict "helm.sh/hook" "post-install,post-upgrade,post-rollback" "helm.sh/hook-weight" "1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" "helm.sh/hook-output-log-policy" "hook-failed" }}
 ---
 # The name has no hash, so that an earlier Job that is still retrying reads the current declaration.
 apiVersion: v1
@@ -31,6 +31,11 @@ metadata:
 spec:
   activeDeadlineSeconds: {{ int64 $m.activeDeadlineSeconds }}
   backoffLimit: {{ $m.backoffLimit }}
+  # Another attempt cannot heal an invalid declaration or a conflict with stored data.
+  podFailurePolicy:
+    rules:
+      - action: FailJob
+        onExitCodes: {containerName: apply, operator: In, values: [2, 6]}
   template:
     {{- $pod | nindent 4 }}
 
@@ -68,6 +73,7 @@ spec:
     - name: apply
       image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}
       imagePullPolicy: {{ include "apiary.pullPolicy" $v.image }}
+      terminationMessagePolicy: FallbackToLogsOnError
       args:
         - community
         - apply

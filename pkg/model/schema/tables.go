@@ -230,6 +230,7 @@ var tables = []Table{
 	{Name: "ingest.escrow_secrets", Key: noKey, NoBackup: inManifest, NoPurge: relayWide},
 	{Name: "audit.signing_keys", Key: noKey, NoBackup: inManifest, NoPurge: relayWide},
 	{Name: "media.object_store", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
+	{Name: "ingest.declaration_problems", Key: noKey, NoBackup: ofDatabase, NoPurge: "replaced by each declaration"},
 	{Name: "ingest.backup_state", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
 	{Name: "ingest.used_operator_auth_events", Key: noKey, NoBackup: shortLived, NoPurge: relayWide},
 	{Name: "public.apiary_migrations", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},

@@ -1,8 +1,8 @@
 // Package keystate records in Postgres which of the relay's secret keys are current (ADR 173).
 //
 // The first key of each kind becomes current. Another key replaces it only by naming it, and the
-// replaced key is then retired for good. For example, after a rotation from A to B, the old settings
-// with A are refused, and so is a key C that does not name B.
+// replaced key is then retired for good. For example, after a rotation from A to B, the old
+// settings with A are refused, and so is a key C that does not name B.
 //
 // The database holds only IDs, which reveal nothing about the keys. An ID is in hex, and the empty
 // ID means that there is no key.
@@ -30,8 +30,8 @@ const (
 	Retired State = "retired"
 )
 
-// States maps the IDs of the keys of one kind to their states. A relay key can also be "stray", which
-// means that it has signed events here without having been current.
+// States maps the IDs of the keys of one kind to their states. A relay key can also be "stray",
+// which means that it has signed events here without having been current.
 type States map[string]State
 
 // Current returns the ID of the current key, or "" if there is none.
@@ -62,8 +62,8 @@ type keyRow struct {
 	State State
 }
 
-// Relay is the key that signs the relay's events. Its ID is its public key. Until active_until has passed, ingest
-// looks for events that a retired key has signed.
+// Relay is the key that signs the relay's events. Its ID is its public key. Until active_until has
+// passed, ingest looks for events that a retired key has signed.
 var Relay = &Kind{
 	Name: "relay key", Setting: "--ingest.relay-key", previousSetting: "--ingest.previous-relay-pubkey",
 	sqlRead: stmt.Query0[keyRow](`
@@ -122,8 +122,8 @@ func (k *Kind) Read(ctx context.Context, db stmt.DB) (States, error) {
 	return states, nil
 }
 
-// Check returns an error that matches ErrNotCurrent if the key with the given ID must not be used. While no key
-// is current, it accepts every key that is not retired.
+// Check returns an error that matches ErrNotCurrent if the key with the given ID must not be used.
+// While no key is current, it accepts every key that is not retired.
 func (k *Kind) Check(states States, id string) error {
 	current := states.Current()
 	switch {
@@ -137,9 +137,9 @@ func (k *Kind) Check(states States, id string) error {
 	return notCurrentError(fmt.Sprintf("the %s %s is not the current one", k.Name, id))
 }
 
-// Register makes the key with the given ID current, if no key or one of the replaced keys is current. It writes
-// nothing if the key is current already. It returns the ID of the key that is current afterward, also together
-// with an error that matches ErrNotCurrent.
+// Register makes the key with the given ID current, if no key or one of the replaced keys is
+// current. It writes nothing if the key is current already. It returns the ID of the key that is
+// current afterward, also together with an error that matches ErrNotCurrent.
 func (k *Kind) Register(ctx context.Context, conn *pgx.Conn, id string, replaced ...string) (string, error) {
 	mayTakeOver := func(states States) bool {
 		current := states.Current()
@@ -164,13 +164,15 @@ func (k *Kind) Register(ctx context.Context, conn *pgx.Conn, id string, replaced
 	return current, err
 }
 
-// Adopt makes the key with the given ID current, unless it is retired or the database has a current key.
+// Adopt makes the key with the given ID current, unless it is retired or the database has a current
+// key.
 func (k *Kind) Adopt(ctx context.Context, tx pgx.Tx, id string) error {
 	_, err := k.takeOver(ctx, tx, id, func(states States) bool { return states.Current() == "" && states[id] != Retired })
 	return err
 }
 
-// takeOver makes a key current if allowed reports true under the lock, and returns the resulting states.
+// takeOver makes a key current if allowed reports true under the lock, and returns the resulting
+// states.
 func (k *Kind) takeOver(ctx context.Context, tx pgx.Tx, id string, allowed func(States) bool) (States, error) {
 	if _, err := sqlLock().Exec(ctx, tx); err != nil {
 		return nil, fmt.Errorf("lock the state of the %s: %w", k.Name, err)

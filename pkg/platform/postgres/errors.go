@@ -60,7 +60,8 @@ func IsTimeout(err error) bool {
 	return c == codeQueryCanceled || c == codeLockNotAvailable || errors.Is(err, context.DeadlineExceeded)
 }
 
-// IsUndefinedTable reports whether a statement named a table that does not exist, as before a migration.
+// IsUndefinedTable reports whether a statement named a table that does not exist, as before a
+// migration.
 func IsUndefinedTable(err error) bool { return code(err) == codeUndefinedTable }
 
 // IsFenced reports whether a write failed because its community is moving to another cell (ADR 96).

@@ -76,8 +76,8 @@ type PoolOptions struct {
 	// OnSchemaTooNew, if set, makes each new connection check that the schema supports this program. If
 	// it does not, the connection fails and the function is called with the error. It must not block.
 	OnSchemaTooNew func(error)
-	// Admit, if set, is called with each connection that the pool is about to hand out. If it fails, the
-	// caller gets the error instead of the connection.
+	// Admit, if set, is called with each connection that the pool is about to hand out. If it
+	// fails, the caller gets the error instead of the connection.
 	Admit func(context.Context, *pgx.Conn) error
 	// TracerProvider, if set, records a span for each statement.
 	TracerProvider trace.TracerProvider

@@ -166,3 +166,22 @@ GRANT SELECT ON workflow.provider_addresses TO apiary_workflow;
 CREATE OR REPLACE VIEW workflow.overdue_leases AS
 SELECT community_id, pubkey FROM ingest.leases WHERE until BETWEEN now() - interval '7 days' AND now();
 GRANT SELECT ON workflow.overdue_leases TO apiary_workflow;
+
+-- Returns base_url, such as https://team.example/relay, with the community's primary host in place of a host
+-- that the community no longer has. A host without a port matches every port.
+CREATE OR REPLACE FUNCTION workflow.current_url(community bigint, base_url text)
+RETURNS text LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    part text[] := regexp_match(base_url, '^(\w+://)([^/]*?)(:\d+)?(/.*)?$'); -- scheme, name, port and path
+    best text;
+BEGIN
+    SELECT h.host INTO best FROM ingest.community_hosts h WHERE h.community_id = community
+    ORDER BY h.host IN (part[2], part[2] || coalesce(part[3], '')) DESC, h.is_primary DESC, h.host LIMIT 1;
+    IF part IS NULL OR best IS NULL THEN
+        RETURN base_url;
+    END IF;
+    RETURN concat(part[1], best, CASE WHEN best !~ ':\d+$' THEN part[3] END, part[4]);
+END
+$$;
+REVOKE ALL ON FUNCTION workflow.current_url FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION workflow.current_url TO apiary_workflow;

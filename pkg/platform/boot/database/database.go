@@ -3,18 +3,18 @@
 package database
 
 import (
-	"sync/atomic"
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/recent"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
@@ -111,8 +111,9 @@ func (p *checkedPool) fail(err error) {
 	}
 }
 
-// Run fails as soon as a connection finds that the schema is too new for this program, or that one of the
-// service's keys is not current. If Postgres is reachable, that happens before it calls ready.
+// Run fails as soon as a connection finds that the schema is too new for this program, or that one
+// of the service's keys is not current. If Postgres is reachable, that happens before it calls
+// ready.
 func (p *checkedPool) Run(ctx context.Context, ready func()) error {
 	first, cancel := context.WithTimeout(ctx, startupWait)
 	conn, err := p.Acquire(first)

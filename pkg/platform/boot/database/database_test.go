@@ -7,9 +7,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -26,7 +26,8 @@ func TestPing_ReportsRecentStorageError(t *testing.T) {
 	require.ErrorContains(t, pool.Ping(t.Context()), "disk_full")
 }
 
-// replicaWithKey returns the pool of an audit replica whose key has the given ID, and replaces previous.
+// replicaWithKey returns the pool of an audit replica whose key has the given ID, and replaces
+// previous.
 func replicaWithKey(t *testing.T, id, previous string) (*checkedPool, *boot.Env) {
 	t.Helper()
 	c := Connector(config.MustDefault(postgres.Config{URL: config.NewSecret(pgtest.URL(t))}))
@@ -56,7 +57,8 @@ func TestRequireKeys_StopsReplicasWhoseKeyIsNotCurrent(t *testing.T) {
 	require.NoError(t, next.Ping(t.Context()))
 	err := old.Run(t.Context(), func() { old.recheckKeys(t.Context()) })
 	require.ErrorIs(t, err, keystate.ErrNotCurrent)
-	require.ErrorIs(t, old.Ping(t.Context()), keystate.ErrNotCurrent)
+	rolledBack, env := replicaWithKey(t, "0a", "0b")
+	require.ErrorIs(t, rolledBack.Ping(t.Context()), keystate.ErrNotCurrent)
 	require.Error(t, KeysCurrent(env)())
 }
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 )
@@ -22,9 +22,10 @@ const (
 
 var errUnconfirmed = fault.New(fault.Overloaded, "the database has not confirmed the relay's keys")
 
-// RequireKeys makes the service depend on register, which compares the service's keys with the database through
-// package keystate. The pool hands out no connection until register has succeeded once, and then calls it every
-// ten seconds. The service stops as soon as register returns keystate.ErrNotCurrent.
+// RequireKeys makes the service depend on register, which compares the service's keys with the
+// database through package keystate. The pool hands out no connection until register has succeeded
+// once, and then calls it every ten seconds. The service stops as soon as register returns
+// keystate.ErrNotCurrent.
 //
 // Call RequireKeys at most once, in Descriptor.New. register must be safe for concurrent use.
 func RequireKeys(env *boot.Env, register func(context.Context, *pgx.Conn) error) {
@@ -33,8 +34,8 @@ func RequireKeys(env *boot.Env, register func(context.Context, *pgx.Conn) error)
 	}
 }
 
-// KeysCurrent returns a function that fails until the service's keys have been found current. A service calls it
-// before it signs anything without using the pool.
+// KeysCurrent returns a function that fails until the service's keys have been found current. A
+// service calls it before it signs anything without using the pool.
 func KeysCurrent(env *boot.Env) func() error {
 	pool, ok := env.DB.(*checkedPool)
 	return func() error {
@@ -50,11 +51,13 @@ func (p *checkedPool) admit(ctx context.Context, conn *pgx.Conn) error {
 	if p.register == nil || p.registered.Load() {
 		return nil
 	}
-	// A caller with little time left, such as the first attempt at startup, must not cut the check short.
+	// A caller with little time left, such as the first attempt at startup, must not cut the check
+	// short.
 	return p.registerKeys(context.WithoutCancel(ctx), conn)
 }
 
-// registerKeys accepts a database whose migrations have not run yet, and checks it again on its next use.
+// registerKeys accepts a database whose migrations have not run yet, and checks it again on its
+// next use.
 func (p *checkedPool) registerKeys(ctx context.Context, conn *pgx.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, keyTimeout)
 	defer cancel()
@@ -63,8 +66,7 @@ func (p *checkedPool) registerKeys(ctx context.Context, conn *pgx.Conn) error {
 	case err == nil:
 		p.registered.Store(true)
 	case errors.Is(err, keystate.ErrNotCurrent):
-		p.registered.Store(false)
-		p.fail(err)
+		p.fail(err) // a running replica still finishes its requests, so that a rotation fails none
 	case postgres.IsUndefinedTable(err):
 		return nil
 	}

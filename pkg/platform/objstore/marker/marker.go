@@ -1,9 +1,9 @@
 // Package marker records in Postgres which object store the media service uses (ADR 173).
 //
-// An address cannot identify a store, because a directory has a different path in each container and
-// a bucket can have several endpoints. So the service writes an empty object with a random key, the
-// marker, and records that key. It writes a new marker whenever its settings name another store,
-// because a copy of the old store also has the old marker.
+// An address cannot identify a store, because a directory has a different path in each container
+// and a bucket can have several endpoints. So the service writes an empty object with a random key,
+// the marker, and records that key. It writes a new marker whenever its settings name another
+// store, because a copy of the old store also has the old marker.
 package marker
 
 import (
@@ -36,7 +36,8 @@ func Location(cfg objstore.Config, dir string) string {
 	return "the bucket " + cfg.Bucket + " at " + cfg.Endpoint
 }
 
-// find returns the recorded store, which is zero if there is none, and whether store has its marker.
+// find returns the recorded store, which is zero if there is none, and whether store has its
+// marker.
 func find(ctx context.Context, db stmt.DB, store objstore.Store) (recorded storeRow, marked bool, err error) {
 	recorded, err = sqlRead().One(ctx, db)
 	if errors.Is(err, pgx.ErrNoRows) {
@@ -55,8 +56,8 @@ func find(ctx context.Context, db stmt.DB, store objstore.Store) (recorded store
 	return recorded, true, object.Close()
 }
 
-// Check fails if the media service last used another store. location describes store. Every store passes until
-// the service has run with this database.
+// Check fails if the media service last used another store. location describes store. Every store
+// passes until the service has run with this database.
 func Check(ctx context.Context, db stmt.DB, store objstore.Store, location string) error {
 	switch recorded, marked, err := find(ctx, db, store); {
 	case err != nil, marked, recorded.Marker == "":
@@ -70,7 +71,8 @@ func Check(ctx context.Context, db stmt.DB, store objstore.Store, location strin
 	}
 }
 
-// Writer keeps the record true for one replica of the media service. It is not safe for concurrent use.
+// Writer keeps the record true for one replica of the media service. It is not safe for concurrent
+// use.
 type Writer struct {
 	DB    stmt.DB
 	Store objstore.Store
@@ -81,14 +83,16 @@ type Writer struct {
 	started bool   // Update has succeeded
 }
 
-// Update records Store as current, unless it is already. If that replaces another location, it returns that
-// location. Call it at startup and then periodically, because a replica with another store may have come and gone.
+// Update records Store as current, unless it is already. If that replaces another location, it
+// returns that location. Call it at startup and then periodically, because a replica with another
+// store may have come and gone.
 func (w *Writer) Update(ctx context.Context) (previous string, err error) {
 	recorded, marked, err := find(ctx, w.DB, w.Store)
 	if err != nil {
 		return "", err
 	}
-	// Replicas can have different paths for one directory, so only the first call compares locations.
+	// Replicas can have different paths for one directory, so only the first call compares
+	// locations.
 	if marked && (w.started || recorded.Location == w.Location) {
 		w.started = true
 		return "", nil

@@ -51,13 +51,6 @@ func (s *site) refusal(flags ...string) string {
 	return stderr.String()
 }
 
-func (s *site) read(name string) string {
-	s.Helper()
-	content, err := os.ReadFile(filepath.Join(s.dir, name))
-	require.NoError(s, err)
-	return strings.TrimSpace(string(content))
-}
-
 func TestBackup_HoldsTheKeyOfTheRunningServer(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, pgtest.URL(t))

@@ -69,7 +69,8 @@ type Manifest struct {
 	Keys map[string]string `json:"keys"`
 	// RelayKeys holds the state of each public key that the source has signed with, by hex key.
 	RelayKeys keystate.States `json:"relay_keys"`
-	// AuditKeys and EscrowSecrets hold the states of the other keys. Archives from 0.5.0 have neither.
+	// AuditKeys and EscrowSecrets hold the states of the other keys. Archives from 0.5.0 have
+	// neither.
 	AuditKeys     keystate.States `json:"audit_keys"`
 	EscrowSecrets keystate.States `json:"escrow_secrets"`
 	// Full is set if the archive has all communities, the relay-wide audit log and RetiredHosts.

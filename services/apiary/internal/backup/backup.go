@@ -40,8 +40,8 @@ ORDER BY c.id`
 )
 
 // Backup writes a snapshot of the community with the given normalized hostname, or of all
-// communities if host is empty. keys becomes Manifest.Keys. Unless it is nil, it must hold every key
-// that the database records as current.
+// communities if host is empty. keys becomes Manifest.Keys. Unless it is nil, it must hold every
+// key that the database records as current.
 func (r *Relay) Backup(
 	ctx context.Context, out io.Writer, to []age.Recipient, host string, keys map[string]string,
 ) (_ *Manifest, err error) {

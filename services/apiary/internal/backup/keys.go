@@ -28,7 +28,8 @@ const (
 // KeyNames lists the keys that an archive can hold.
 func KeyNames() []string { return []string{RelayKey, AuditKey, EscrowKey, OperatorKey} }
 
-// sqlEscrowSecrets lists the escrow secrets that community $1 depends on, or that any does if $1 is 0.
+// sqlEscrowSecrets lists the escrow secrets that community $1 depends on, or that any does if $1 is
+// 0.
 const sqlEscrowSecrets = `
 SELECT ARRAY(SELECT DISTINCT encode(substr(sealed, 1, 4), 'hex') FROM (
     SELECT community_id, client_secret FROM ingest.identity_providers
@@ -125,9 +126,9 @@ func (m *Manifest) checkBackupKeys() error {
 	return errors.Join(errs...)
 }
 
-// RepairKeys finds each key in the archive that was not current when the archive was written, which release 0.5.0
-// allowed. It takes the current key from given, which holds keys by name, or else removes the key from the archive
-// and returns an error.
+// RepairKeys finds each key in the archive that was not current when the archive was written, which
+// release 0.5.0 allowed. It takes the current key from given, which holds keys by name, or else
+// removes the key from the archive and returns an error.
 func (m *Manifest) RepairKeys(given map[string]string) error {
 	var errs []error
 	for _, k := range recordedKeys {
@@ -164,8 +165,8 @@ func (s *restore) checkTargetKeys(ctx context.Context) error {
 	return nil
 }
 
-// adoptKeys makes the archive's keys current in a database that has none, so that the relay cannot start with
-// other keys by mistake. An archive without keys leaves the choice to the first start.
+// adoptKeys makes the archive's keys current in a database that has none, so that the relay cannot
+// start with other keys by mistake. An archive without keys leaves the choice to the first start.
 func (s *restore) adoptKeys(ctx context.Context) error {
 	for _, k := range recordedKeys {
 		current := k.states(&s.archive.Manifest).Current()

@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 )
 
 type file struct {
@@ -107,4 +108,23 @@ func (s *signIn) provider(dir string) (*api.Provider, error) {
 		MemberGroups: s.MemberGroups, GuestGroups: s.GuestGroups, Domains: s.Domains, AdmitAll: s.AdmitAll,
 		Required: s.Required, ForbidEscrow: s.ForbidEscrow,
 	}, err
+}
+
+// Report warns of each community that has left the declaration. It returns an error that lists the
+// conflicts, if there are any.
+func Report(env command.Env, applied api.AppliedDeclaration) error {
+	var conflicts []string
+	for _, c := range applied.Communities {
+		if c.Status == api.StatusUndeclared {
+			env.Notef("warning: %s is no longer declared, but is still in use; "+
+				"to rename a community, keep its old host under aliases", c.Host)
+		}
+		if c.Conflict != "" {
+			conflicts = append(conflicts, c.Host+": "+command.Printable(c.Conflict))
+		}
+	}
+	if len(conflicts) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s; the rest of the declaration is in effect", strings.Join(conflicts, "; "))
 }

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/platform/datadir"
-	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 )
 
 const (
@@ -24,8 +24,9 @@ const (
 	storageTimeout = 15 * time.Second
 )
 
-// Storage holds the settings with which a running server opens its data, secrets included. The server sends
-// them over a socket in its control directory, so that they are never on disk and never outlive the server.
+// Storage holds the settings with which a running server opens its data, secrets included. The
+// server sends them over a socket in its control directory, so that they are never on disk and
+// never outlive the server.
 type Storage struct {
 	// PostgresURL is empty if the server runs its own Postgres.
 	PostgresURL string
@@ -77,7 +78,8 @@ func (p *process) serveStorage(ctx context.Context) (stop func(), err error) {
 	}, nil
 }
 
-// ReadStorage returns the settings of the server that runs in the data directory, or nil if none does.
+// ReadStorage returns the settings of the server that runs in the data directory, or nil if none
+// does.
 func ReadStorage(ctx context.Context, data string) (*Storage, error) {
 	socket, err := ControlSocket(data, Ingest)
 	if err != nil {
@@ -104,8 +106,8 @@ func ReadStorage(ctx context.Context, data string) (*Storage, error) {
 	return storage, nil
 }
 
-// sameOwner reports whether control is inside the data directory, or belongs to the owner of its lock file, who
-// is the server's user.
+// sameOwner reports whether control is inside the data directory, or belongs to the owner of its
+// lock file, who is the server's user.
 func sameOwner(data, control string) bool {
 	if filepath.Dir(control) == data {
 		return true
@@ -125,8 +127,8 @@ func recordExternalDatabase(dir *datadir.Dir) error {
 	return datadir.Replace(dir.Path(externalFile), []byte("This relay's database is at --postgres.url.\n"))
 }
 
-// CheckLocalDatabase fails if the server in the data directory last ran with an external database. The
-// directory's own database is then stale or missing, and cannot tell that itself.
+// CheckLocalDatabase fails if the server in the data directory last ran with an external database.
+// The directory's own database is then stale or missing, and cannot tell that itself.
 func CheckLocalDatabase(data string) error {
 	path := filepath.Join(data, externalFile)
 	if _, err := os.Stat(path); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/declaration"
 )
 
 // localHost is the hostname of the default community. Requests for 127.0.0.1 also resolve to it.
@@ -26,8 +27,8 @@ func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
 	created := false
 	switch {
 	case p.declared != nil:
-		if _, err := api.ApplyDeclaration.Call(ctx, ingest, *p.declared); err != nil {
-			return command.WithCode(command.CodeOf(err), fmt.Errorf("apply %s: %s", p.cfg.Communities, fault.Message(err)))
+		if err := p.applyDeclaration(ctx, ingest); err != nil {
+			return err
 		}
 	case !p.cfg.DisableDefaultCommunity:
 		if created, err = p.createCommunity(ctx, ingest); err != nil {
@@ -49,6 +50,23 @@ func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
 	}
 	banner := p.banner(services.Addr(), p.env.AdminAddr(), created, ownerCode)
 	return p.cmd.Print(ready, "%s", strings.TrimSuffix(banner, "\n"))
+}
+
+// applyDeclaration only warns of a conflict with stored data, because the existing communities must
+// keep running.
+func (p *process) applyDeclaration(ctx context.Context, ingest api.Client) error {
+	applied, err := api.ApplyDeclaration.Call(ctx, ingest, *p.declared)
+	if err != nil {
+		code := command.CodeOf(err)
+		if code == command.Rejected { // the file is invalid, so a restart would not help
+			code = command.Usage
+		}
+		return command.WithCode(code, fmt.Errorf("apply %s: %s", p.cfg.Communities, fault.Message(err)))
+	}
+	if err := declaration.Report(p.cmd, applied); err != nil {
+		p.cmd.Notef("warning: apply %s: %v", p.cfg.Communities, err)
+	}
+	return nil
 }
 
 // createCommunity creates an open community for localhost, unless one exists or was deleted. Its

@@ -18,8 +18,8 @@ const (
 	relayKeyTimeout = time.Second
 )
 
-// RelayKey is the public key that ingest signs with. The gateway advertises that key instead of its own setting,
-// which a rotation or a rollback can leave behind. It is safe for concurrent use.
+// RelayKey is the public key that ingest signs with. The gateway advertises that key instead of its
+// own setting, which a rotation or a rollback can leave behind. It is safe for concurrent use.
 type RelayKey struct {
 	Ingest ingestv1.OverlayServiceClient
 	// Configured is the hex key to advertise until ingest has answered.
@@ -34,8 +34,8 @@ type fetchedKey struct {
 	at  time.Time
 }
 
-// Get returns the key in hex, or "" if the relay has none. If ingest does not answer within a second, it returns
-// the last known key.
+// Get returns the key in hex, or "" if the relay has none. If ingest does not answer within a
+// second, it returns the last known key.
 func (k *RelayKey) Get(ctx context.Context) string {
 	if latest := k.latest.Load(); latest == nil || time.Since(latest.at) > relayKeyTTL {
 		_, _, _ = k.fetch.Do("", func() (any, error) {

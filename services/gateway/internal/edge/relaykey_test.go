@@ -1,10 +1,10 @@
 package edge
 
 import (
-	"time"
-	"testing/synctest"
 	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"

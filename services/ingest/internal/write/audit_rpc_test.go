@@ -253,6 +253,14 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 			"operator", `host.added host:alias.example`,
 		},
 		{
+			operation(api.RenameCommunity, api.RenameRequest{CommunityRef: ref, NewHost: "alias.example"}),
+			"operator", `community.updated community host=alias.example`,
+		},
+		{
+			operation(api.RenameCommunity, api.RenameRequest{CommunityRef: ref, NewHost: ref.Host}),
+			"operator", `community.updated community host=.*`,
+		},
+		{
 			operation(api.RemoveAlias, api.AliasRequest{CommunityRef: ref, Alias: "alias.example"}),
 			"operator", `host.removed host:alias.example`,
 		},

@@ -131,7 +131,7 @@ type codeToSendRow struct {
 }
 
 var sqlCodeToSend = stmt.Query2[tenant.ID, uuid.UUID, codeToSendRow](`
-SELECT c.address, c.code, s.base_url
+SELECT c.address, c.code, workflow.current_url($1, s.base_url) AS base_url
 FROM (SELECT * FROM workflow.email_codes WHERE community_id = $1 AND id = $2 AND ` + isUsable + `) AS c
 CROSS JOIN workflow.subscribers_by_pubkey($1, c.pubkey) AS s`)
 

@@ -40,7 +40,8 @@ type digestQueryArgs struct {
 }
 
 var sqlDigest = stmt.Query[digestQueryArgs, mailbox](`
-SELECT a.address, a.token, s.base_url, s.preferences, ` + hidesText + ` AS hide_text,
+SELECT a.address, a.token, workflow.current_url(s.community_id, s.base_url) AS base_url, s.preferences,
+    ` + hidesText + ` AS hide_text,
     a.subscribed AND ` + mayMail + ` AND (EXISTS (SELECT FROM workflow.recent_messages m
         WHERE m.community_id = @community AND m.id = @message AND workflow.is_unread(@community, m.channel_id, @pubkey,
             m.id)) OR workflow.has_reminder(@community, @pubkey, @message)) AS due,

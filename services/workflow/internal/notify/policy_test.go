@@ -112,3 +112,27 @@ INSERT INTO workflow.digest_items (community_id, pubkey, message, reasons) VALUE
 	column[bool](f, `DELETE FROM ingest.credentials RETURNING true`)
 	require.False(t, isDue(), "revoked")
 }
+
+func TestDigest_LinksToAHostThatTheCommunityStillHas(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.subscribe(nil, "member")
+	f.post("author", "a secret")
+	user := keyOf("member")
+	message := nostr.ID{1}
+	column[bool](f, `
+WITH h AS (INSERT INTO ingest.community_hosts VALUES ('new.example', $1, true), ('alias.example', $1, false)),
+a AS (INSERT INTO workflow.email_addresses VALUES ($1, $2, 'sam@home.example', 'token'))
+INSERT INTO workflow.digest_items (community_id, pubkey, message, reasons) VALUES ($1, $2, $3, 1) RETURNING true`,
+		f.community, user, message)
+	for stored, want := range map[string]string{
+		"https://old.example":            "https://new.example",
+		"https://old.example:8443/relay": "https://new.example:8443/relay",
+		"http://alias.example:3000":      "http://alias.example:3000",
+	} {
+		column[bool](f, `UPDATE workflow.subscribers SET base_url = $1 RETURNING true`, stored)
+		box, err := sqlDigest(digestQueryArgs{Community: f.community, PubKey: user, Message: message}).One(t.Context(), f.db)
+		require.NoError(t, err)
+		require.Equal(t, want, box.BaseURL)
+	}
+}

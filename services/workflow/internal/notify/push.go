@@ -44,8 +44,9 @@ type pushQueryArgs struct {
 
 // The parts of a query for the destination that is device @device of user @user.
 const (
-	destinationColumns = `d.endpoint, d.p256dh, d.auth, d.failures, s.preferences, s.base_url, c.public_key,
-    c.private_key, greatest(d.retry_at, s.active_until, now()) - now() AS wait`
+	destinationColumns = `d.endpoint, d.p256dh, d.auth, d.failures, s.preferences, c.public_key, c.private_key,
+    workflow.current_url(s.community_id, s.base_url) AS base_url,
+    greatest(d.retry_at, s.active_until, now()) - now() AS wait`
 	destinationTables = `workflow.devices d, workflow.subscribers s, workflow.notification_settings c`
 	isDestination     = `d.community_id = @community AND d.pubkey = @user AND d.id = @device
     AND s.community_id = @community AND s.pubkey = @user AND c.community_id = @community AND ` + isSignedIn

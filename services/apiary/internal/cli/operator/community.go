@@ -26,6 +26,7 @@ type Community struct {
 	Quota        quotaCmd        `cmd:"" help:"Show or change a community's quotas."`
 	Retention    retentionCmd    `cmd:"" help:"Show or change how long a community keeps messages and files."`
 	HoldExport   holdExportCmd   `cmd:"" help:"Print all of a community's events, with those that a legal hold has kept, as JSON lines."`
+	Rename       renameCmd       `cmd:"" help:"Change the primary hostname. The old one stays as an alias."`
 	Alias        aliasCmd        `cmd:"" help:"Add or remove a hostname."`
 	Transfer     transferCmd     `cmd:"" help:"Transfer ownership. The previous owner becomes a member."`
 	Move         Move            `cmd:"" help:"Move a community to another installation while it is in use."`
@@ -83,7 +84,13 @@ func (c *applyCmd) Run(ctx context.Context, env command.Env) error {
 	for _, applied := range out.Communities {
 		rows = append(rows, []any{applied.Host, applied.Status})
 	}
-	return env.Table(out, rows)
+	if err := env.Table(out, rows); err != nil {
+		return err
+	}
+	if err := declaration.Report(env, out); err != nil {
+		return command.WithCode(command.Rejected, fmt.Errorf("apply %s: %w", c.File, err))
+	}
+	return nil
 }
 
 type createCmd struct {
@@ -147,6 +154,24 @@ func (f *communityFlags) settings(ctx context.Context, subject string, change ap
 	}
 	in := api.HostSettings{HostQuery: f.Host.query(), Settings: change}
 	return Call(ctx, f, "change "+subject, api.UpdateCommunitySettings, in)
+}
+
+type renameCmd struct {
+	communityFlags `embed:""`
+	NewHost        hostname `arg:"" help:"New primary hostname. It can be one of the community's aliases."`
+}
+
+func (c *renameCmd) Run(ctx context.Context, env command.Env) error {
+	in := api.RenameRequest{CommunityRef: c.Host.ref(), NewHost: string(c.NewHost)}
+	out, err := Call(ctx, c, "rename "+in.Host+" to "+in.NewHost, api.RenameCommunity, in)
+	switch {
+	case err != nil:
+		return withRemedy(err)
+	case out.Status == "unchanged":
+		return c.NewHost.print(env, out.Status, "%s is already the primary hostname", c.NewHost)
+	}
+	return c.NewHost.print(env, out.Status, "renamed %s to %s (%s); the old hostname stays as an alias",
+		c.Host, c.NewHost, cacheNote)
 }
 
 type aliasCmd struct {

@@ -1,10 +1,10 @@
 package operator
 
 import (
-	"fmt"
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"os/exec"
 	"time"
 

@@ -152,7 +152,8 @@ func (c *Restore) restore(ctx context.Context, env command.Env, archive *backup.
 		dir = storage.dir
 	}
 	// This comes first, so that the operator can still cancel.
-	if key := storage.keys[backup.AuditKey]; !c.Beside && key != archive.Keys[backup.AuditKey] && (key != "" || dir == "") {
+	key := storage.keys[backup.AuditKey]
+	if !c.Beside && key != archive.Keys[backup.AuditKey] && (key != "" || dir == "") {
 		env.Notef("warning: the relay may have other keys than the archive, in which case each restored audit log gets " +
 			"a log.resigned entry; before a new relay's first start, extract the keys with --check --keys-dir")
 	}

@@ -13,24 +13,24 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
-	"github.com/apiary-relay/apiary/pkg/platform/objstore/marker"
 	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/datadir"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore/marker"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
 	"github.com/apiary-relay/apiary/services/apiary/internal/backup"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )
 
 const postgresStopTimeout = time.Minute
 
-// StorageFlags locate a relay's data. They have the same names as the server's settings, and default to the
-// settings of the server that runs in the data directory.
+// StorageFlags locate a relay's data. They have the same names as the server's settings, and
+// default to the settings of the server that runs in the data directory.
 type StorageFlags struct {
 	boot.DataConfig `embed:""`
 
@@ -72,8 +72,8 @@ func (f *StorageFlags) givenKeys() map[string]string {
 	}
 }
 
-// resolve completes the flags with the settings of the running server. It reads the key files only if no server
-// runs, because a server may have been given other keys.
+// resolve completes the flags with the settings of the running server. It reads the key files only
+// if no server runs, because a server may have been given other keys.
 func (f *StorageFlags) resolve(ctx context.Context) (*storage, error) {
 	if !f.hasDataDir() && f.S3.Bucket == "" {
 		return nil, command.Usagef("--postgres.url requires the location of the files; set --media.s3.bucket or --data")
@@ -137,8 +137,8 @@ func keyFile(dir, name string) string { return filepath.Join(dir, name+".key") }
 // hasDataDir is false if the default data directory may be unrelated to the database.
 func (f *StorageFlags) hasDataDir() bool { return f.Data != "" || !f.URL.IsSet() }
 
-// with calls do with the relay's storage, unless the database names another object store. If create is set, it
-// initializes a new database.
+// with calls do with the relay's storage, unless the database names another object store. If create
+// is set, it initializes a new database.
 func (s *storage) with(ctx context.Context, env command.Env, create bool, do func(*backup.Relay) error) error {
 	mediaDir := filepath.Join(s.dir, "media") // see boot.Env.DataDir
 	objects, err := objstore.New(s.s3, mediaDir)

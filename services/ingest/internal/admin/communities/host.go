@@ -32,6 +32,10 @@ SELECT count(*) FROM ingest.community_hosts WHERE community_id = $1`, stmt.Uses(
 var sqlInsertAlias = stmt.Exec2[string, tenant.ID](`
 INSERT INTO ingest.community_hosts (host, community_id) VALUES ($1, $2) ON CONFLICT DO NOTHING`)
 
+var sqlSetPrimaryHost = stmt.Exec2[string, tenant.ID](`
+UPDATE ingest.community_hosts SET is_primary = (host = $1) WHERE community_id = $2 AND is_primary <> (host = $1)`,
+	stmt.Uses("community_hosts_community"))
+
 var sqlRemoveAlias = stmt.Exec2[string, tenant.ID](`
 DELETE FROM ingest.community_hosts WHERE host = $1 AND community_id = $2 AND NOT is_primary`)
 
@@ -46,7 +50,7 @@ var (
 	// ErrTooManyHosts means that the community already has MaxHosts hosts.
 	ErrTooManyHosts = errors.New("too many hosts")
 	// ErrPrimaryHost is returned for an attempt to remove a community's primary host.
-	ErrPrimaryHost = errors.New("the primary host cannot be removed")
+	ErrPrimaryHost = errors.New("the primary host cannot be removed; rename the community first")
 )
 
 // HostError means that a host is unavailable.
@@ -120,32 +124,75 @@ func (s *Store) Host(ctx context.Context, host string) (c *Community, retired bo
 // AddHost adds an alias and reports whether it was new. It can return a *HostError and
 // ErrTooManyHosts.
 func (s *Store) AddHost(ctx context.Context, community tenant.ID, host string) (added bool, err error) {
+	_, err = s.db.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) (err error) {
+		added, err = addHost(ctx, tx, host)
+		return err
+	})
+	return added && err == nil, err
+}
+
+// addHost is AddHost under the community lock.
+func addHost(ctx context.Context, tx *txn.Tx, host string) (added bool, err error) {
+	var hosts int
+	if err := sqlCountHosts(tx.Community).Scan(ctx, tx.Conn, &hosts); err != nil {
+		return false, fmt.Errorf("count hosts: %w", err)
+	}
+	tag, err := sqlInsertAlias(host, tx.Community).Exec(ctx, tx.Conn)
+	switch {
+	case err != nil:
+		return false, fmt.Errorf("add host: %w", err)
+	case tag.RowsAffected() > 0 && hosts >= MaxHosts:
+		return false, ErrTooManyHosts
+	case tag.RowsAffected() > 0:
+		tx.Audit(audit.HostAdded, audit.Host(host))
+		return true, nil
+	}
+	rows, err := sqlHosts([]string{host}).All(ctx, tx.Conn)
+	switch {
+	case err != nil:
+		return false, fmt.Errorf("look up host: %w", err)
+	case len(rows) == 0: // the host has just been removed from another community
+		return false, &HostError{Host: host}
+	case rows[0].Community != tx.Community:
+		return false, &HostError{Host: host, Retired: rows[0].Community == 0}
+	}
+	return false, nil
+}
+
+// Renamer says who asks for a rename.
+type Renamer int
+
+const (
+	// ByCommand may not rename a declared community, because the next declaration would undo that.
+	ByCommand Renamer = iota
+	// ByDeclaration may rename any community.
+	ByDeclaration
+)
+
+// Rename makes host the primary host, and reports whether it was another one. It adds host if
+// necessary, and keeps the previous primary host as an alias. It can return the errors of AddHost.
+func (s *Store) Rename(ctx context.Context, community tenant.ID, host string, by Renamer) (renamed bool, err error) {
 	_, err = s.db.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
-		var hosts int
-		if err := sqlCountHosts(community).Scan(ctx, tx.Conn, &hosts); err != nil {
-			return fmt.Errorf("count hosts: %w", err)
-		}
-		tag, err := sqlInsertAlias(host, community).Exec(ctx, tx.Conn)
+		parts, err := declared.Read(ctx, tx.Reader)
 		if err != nil {
-			return fmt.Errorf("add host: %w", err)
+			return err
 		}
-		added = tag.RowsAffected() > 0
-		if added && hosts >= MaxHosts {
-			return ErrTooManyHosts
+		if _, err := addHost(ctx, tx, host); err != nil {
+			return err
 		}
-		if added {
-			tx.Audit(audit.HostAdded, audit.Host(host))
+		tag, err := sqlSetPrimaryHost(host, community).Exec(ctx, tx.Conn)
+		renamed = tag.RowsAffected() > 0
+		switch {
+		case err != nil:
+			return fmt.Errorf("set primary host: %w", err)
+		case renamed && by == ByCommand && parts.Source != "":
+			return declared.Refusal("host is declared; the relay's operator can change it in " + parts.Source)
+		case renamed:
+			tx.Audit(audit.CommunityUpdated, audit.Community().With("host", host))
 		}
 		return nil
 	})
-	if err != nil || added {
-		return added, err
-	}
-	records, err := s.lookUpHosts(ctx, []string{host})
-	if record := records[host]; err == nil && record.community != community {
-		err = &HostError{Host: host, Retired: record.community == 0}
-	}
-	return false, err
+	return renamed && err == nil, err
 }
 
 // RemoveHost removes an alias. It bumps the ACL version so that gateways disregard stale lookups of

@@ -38,6 +38,7 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	handle(m, api.TransferCommunity, s.transfer)
 	handle(m, api.DeleteCommunity, s.delete)
 	handle(m, api.ReconnectClients, s.reconnect)
+	handle(m, api.RenameCommunity, s.rename)
 	handle(m, api.AddAlias, s.addAlias)
 	handle(m, api.RemoveAlias, s.removeAlias)
 	handle(m, api.ReleaseHost, s.release)
@@ -213,6 +214,18 @@ func (s *Server) delete(ctx context.Context, in api.DeletionRequest) (out api.De
 		s.WakePurge()
 	}
 	return out, err
+}
+
+func (s *Server) rename(ctx context.Context, in api.RenameRequest) (out api.Renamed, err error) {
+	if err := CheckNewHost(ctx, in.NewHost); err != nil {
+		return out, err
+	}
+	id, err := s.Store.Resolve(ctx, in.CommunityRef)
+	if err != nil {
+		return out, err
+	}
+	renamed, err := s.Store.Rename(ctx, id, in.NewHost, ByCommand)
+	return api.Renamed{Host: in.NewHost, Status: either(renamed, "renamed", "unchanged")}, err
 }
 
 func (s *Server) addAlias(ctx context.Context, in api.AliasRequest) (out api.Alias, err error) {

@@ -20,6 +20,13 @@ import (
 type community struct {
 	api.DeclaredCommunity
 	owner *nostr.PubKey
+
+	// stored is the existing community that the entry describes, or nil. See Server.match.
+	stored *communities.Community
+	// skipped is set if the entry must not be applied.
+	skipped bool
+	// conflicts says why the community cannot be made to match the entry.
+	conflicts []string
 }
 
 func (c *community) settings() api.Settings {
@@ -127,9 +134,8 @@ func (s *Server) checkCommunity(c *community) error {
 // about names the community in an error that the operator can correct.
 func about(host string, err error) error {
 	err = communities.Explain(err)
-	reason := fault.ReasonOf(err)
-	if reason == fault.InternalFault || fault.Retryable(reason) {
+	if !isConflict(err) {
 		return err
 	}
-	return fault.New(reason, fmt.Sprintf("%.100s: %s", host, fault.Message(err))).WithCode(fault.CodeOf(err))
+	return fault.New(fault.ReasonOf(err), fmt.Sprintf("%.100s: %s", host, fault.Message(err))).WithCode(fault.CodeOf(err))
 }

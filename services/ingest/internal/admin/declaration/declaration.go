@@ -1,7 +1,10 @@
 // Package declaration makes communities match the operator's declaration (ADR 162).
 //
 // A community's settings, provider and declared parts change in one transaction under its lock. Its creation
-// and its aliases come first, and are harmless alone, so repeating a failed call completes it.
+// and its hosts come first, and are harmless alone, so repeating a failed call completes it.
+//
+// A conflict with stored data affects only its own community, which gets as much of its entry as it
+// can take. For example, a community whose new alias is taken is still closed if its entry says so.
 package declaration
 
 import (
@@ -29,7 +32,8 @@ import (
 
 const hasMoved = `EXISTS (SELECT FROM commitlog.departures d WHERE d.community_id = c.id AND d.state = 'moved')`
 
-var sqlHasMoved = stmt.Query1[tenant.ID, bool](`SELECT ` + hasMoved + ` FROM ingest.communities c WHERE c.id = $1`)
+var sqlDeparture = stmt.Query1[tenant.ID, string](`
+SELECT coalesce((SELECT state FROM commitlog.departures WHERE community_id = $1), '')`)
 
 type declaredRow struct {
 	ID   tenant.ID
@@ -41,9 +45,6 @@ SELECT c.id, (SELECT h.host FROM ingest.community_hosts h WHERE h.community_id =
     ORDER BY h.is_primary DESC, h.host LIMIT 1) AS host
 FROM ingest.communities c WHERE c.declared_in <> '' AND c.deleting_at IS NULL AND NOT `+hasMoved,
 	stmt.Scans("communities", "departures"), stmt.Uses("community_hosts_community"))
-
-// accessOrder lists the values of access from the narrowest to the widest.
-var accessOrder = []api.Access{api.AccessClosed, api.AccessOpen, api.AccessPublic}
 
 // Server serves api.ApplyDeclaration. It is safe for concurrent use.
 type Server struct {
@@ -62,83 +63,146 @@ func (s *Server) apply(
 	if err != nil {
 		return out, err
 	}
-	out.Communities = []api.AppliedCommunity{}
-	for _, c := range list {
-		status, err := s.applyCommunity(ctx, &c, in.Source)
-		if err != nil {
-			return out, about(c.Host, err)
-		}
-		out.Communities = append(out.Communities, api.AppliedCommunity{Host: c.Host, Status: status})
+	if err := s.match(ctx, list); err != nil {
+		return out, err
 	}
+	out.Communities = []api.AppliedCommunity{}
+	var failure error // reported at the end, so that it leaves no other community more open than declared
+	for i := range list {
+		c := &list[i]
+		status, err := s.applyCommunity(ctx, c, in.Source)
+		failure = cmp.Or(failure, c.note(err))
+		applied := api.AppliedCommunity{Host: c.Host, Status: status, Conflict: strings.Join(c.conflicts, "; ")}
+		if applied.Conflict != "" {
+			applied.Status = api.StatusConflict
+		}
+		out.Communities = append(out.Communities, applied)
+	}
+	if failure != nil {
+		return out, communities.Explain(failure)
+	}
+	left, err := s.undeclareOthers(ctx, list)
+	if err != nil {
+		return out, err
+	}
+	out.Communities = append(out.Communities, left...)
+	return out, s.recordProblems(ctx, out.Communities)
+}
+
+// undeclareOthers makes the settings of the communities that list no longer has editable again.
+func (s *Server) undeclareOthers(ctx context.Context, list []community) (left []api.AppliedCommunity, err error) {
 	var earlier []declaredRow
 	err = s.DB.Retry(ctx, func(conn *pgx.Conn) (err error) {
 		earlier, err = sqlDeclared().All(ctx, conn)
 		return err
 	})
 	if err != nil {
-		return out, fmt.Errorf("list declared communities: %w", err)
+		return nil, fmt.Errorf("list declared communities: %w", err)
 	}
 	for _, row := range earlier {
-		if slices.ContainsFunc(list, func(c community) bool { return c.Host == row.Host }) {
+		if entryOf(list, &communities.Community{ID: row.ID}) != nil {
 			continue
 		}
 		if _, err := s.modify(ctx, row.ID, &community{}, ""); err != nil {
-			return out, about(row.Host, err)
+			return nil, about(row.Host, err)
 		}
-		out.Communities = append(out.Communities, api.AppliedCommunity{Host: row.Host, Status: "undeclared"})
+		left = append(left, api.AppliedCommunity{Host: row.Host, Status: api.StatusUndeclared})
 	}
-	return out, nil
+	return left, nil
 }
 
-// applyCommunity returns the status of an api.AppliedCommunity.
+// applyCommunity returns the status of an api.AppliedCommunity. It notes the conflicts that it can
+// work around.
 func (s *Server) applyCommunity(ctx context.Context, c *community, source string) (string, error) {
-	found, err := s.Communities.CreateCommunity(ctx, communities.Spec{
-		Host: c.Host, Aliases: c.Aliases, Owner: c.owner, Access: *cmp.Or(c.Access, new(api.AccessClosed)),
-		Name: *cmp.Or(c.Name, new("")), Description: *cmp.Or(c.Description, new("")),
-	})
-	switch taken, ok := errors.AsType[*communities.HostError](err); {
-	case ok && taken.Retired && taken.Host == c.Host:
+	if c.skipped {
+		return "", nil
+	}
+	created, err := s.create(ctx, c)
+	if taken, ok := errors.AsType[*communities.HostError](err); ok && taken.Retired && taken.Host == c.Host {
 		return "deleted", nil
-	case err != nil:
-		return "", err
-	case found.Host() != c.Host:
-		return "", invalid("it is an alias of %s; declare that host instead", found.Host())
 	}
-	var moved bool
-	err = s.DB.Retry(ctx, func(conn *pgx.Conn) error { return sqlHasMoved(found.ID).Scan(ctx, conn, &moved) })
-	if err != nil || moved {
-		return "moved", err
-	}
-	aliased, err := s.addAliases(ctx, found.Community, c.Aliases)
 	if err != nil {
 		return "", err
 	}
-	if c.SignIn != nil {
-		if err := s.SignIn.CheckNewIssuer(ctx, found.ID, c.SignIn.Issuer); err != nil {
-			return "", err
-		}
-	}
-	changed, err := s.modify(ctx, found.ID, c, source)
+	var departure string
+	err = s.DB.Retry(ctx, func(conn *pgx.Conn) error { return sqlDeparture(c.stored.ID).Scan(ctx, conn, &departure) })
 	switch {
-	case found.Created:
+	case err != nil, departure == "moved":
+		return "moved", err
+	case departure == "sealed":
+		return "", declared.Refusal("the community is read-only until its move is finished or abandoned")
+	}
+	newHosts, hostsErr := s.applyHosts(ctx, c)
+	newSettings, err := s.applySettings(ctx, c, source)
+	err = cmp.Or(err, hostsErr)
+	switch {
+	case created:
 		return "created", err
-	case changed, aliased:
+	case c.stored.Host() != c.Host:
+		return "renamed", err
+	case newHosts, newSettings:
 		return "updated", err
 	}
 	return "unchanged", err
 }
 
-func (s *Server) addAliases(ctx context.Context, c communities.Community, aliases []string) (added bool, err error) {
-	for _, alias := range aliases {
-		if slices.Contains(c.Hosts, alias) {
-			continue
-		}
-		if _, err := s.Communities.AddHost(ctx, c.ID, alias); err != nil {
+// create creates c's community, unless it has one, and sets c.stored.
+func (s *Server) create(ctx context.Context, c *community) (created bool, err error) {
+	if c.stored != nil {
+		return false, nil
+	}
+	found, err := s.Communities.CreateCommunity(ctx, communities.Spec{
+		Host: c.Host, Aliases: c.Aliases, Owner: c.owner, Access: *cmp.Or(c.Access, new(api.AccessClosed)),
+		Name: *cmp.Or(c.Name, new("")), Description: *cmp.Or(c.Description, new("")),
+	})
+	if err == nil {
+		c.stored = &found.Community
+	}
+	return found.Created, err
+}
+
+// applyHosts gives the community its declared primary host and aliases, and reports whether any was
+// new.
+func (s *Server) applyHosts(ctx context.Context, c *community) (changed bool, err error) {
+	if c.stored.Host() != c.Host {
+		_, err := s.Communities.Rename(ctx, c.stored.ID, c.Host, communities.ByDeclaration)
+		if err := c.note(err); err != nil {
 			return false, err
 		}
-		added = true
 	}
-	return added, nil
+	for _, alias := range c.Aliases {
+		if slices.Contains(c.stored.Hosts, alias) {
+			continue
+		}
+		added, err := s.Communities.AddHost(ctx, c.stored.ID, alias)
+		if err := c.note(err); err != nil {
+			return changed, err
+		}
+		changed = changed || added
+	}
+	return changed, nil
+}
+
+// applySettings applies the largest part of c that the community accepts, and reports whether
+// anything differed.
+func (s *Server) applySettings(ctx context.Context, c *community, source string) (changed bool, err error) {
+	if c.SignIn != nil {
+		err := s.SignIn.CheckNewIssuer(ctx, c.stored.ID, c.SignIn.Issuer)
+		if isConflict(err) {
+			err = cmp.Or(c.note(err), s.keepIssuer(ctx, c, *c.stored))
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	for _, part := range c.fallbacks(c.stored.Access) {
+		changed, err := s.modify(ctx, c.stored.ID, &part, source)
+		if !isConflict(err) {
+			return changed, err
+		}
+		_ = c.note(err)
+	}
+	return false, nil
 }
 
 // modify stores what c declares, and reports whether anything differed.
@@ -189,7 +253,7 @@ func checkWidening(ctx context.Context, tx *txn.Tx, c *community, before declare
 		return nil
 	}
 	current, err := settings.Read(ctx, tx.Reader)
-	if err != nil || slices.Index(accessOrder, *c.Access) <= slices.Index(accessOrder, *current.Access) {
+	if err != nil || !isWider(*c.Access, *current.Access) {
 		return err
 	}
 	return declared.Refusal(fmt.Sprintf("the community is %s, but is declared as %s; correct the declaration, or "+

@@ -68,9 +68,12 @@ SELECT true AS is_error, format('%s is read-only, because its move has been unfi
 FROM commitlog.departures d WHERE state = 'sealed' AND changed_at < now() - interval '1 minute'`,
 	stmt.Scans("departures"), stmt.Uses("community_hosts_community"))
 
-// A key that came with a restore has no retired_at, and is reported only if the re-signing is overdue.
+// A key that came with a restore has no retired_at, and is reported only if the re-signing is
+// overdue.
+// sqlBackups reports a backup that is older than 36 hours.
 var sqlKeyRotations = stmt.Query0[findingRow](`
-SELECT false AS is_error, format('the rotation from the relay key %s has not finished', encode(pubkey, 'hex')) AS problem,
+SELECT false AS is_error,
+    format('the rotation from the relay key %s has not finished', encode(pubkey, 'hex')) AS problem,
     'Wait two minutes. Then stop any ingest replica that still has that key, and read ingest''s log.' AS remedy
 FROM ingest.relay_keys
 WHERE active_until IS NOT NULL AND (retired_at IS NOT NULL OR active_until < now() - interval '5 minutes')
@@ -78,7 +81,9 @@ UNION ALL
 SELECT DISTINCT false,
     format('the latest backup is from before the rotation of the %s, so a restore would bring back the old one', name),
     'Run "apiary backup".'
-FROM ingest.key_rotations WHERE retired_at > (SELECT snapshot_at FROM ingest.backup_state WHERE id = 1)`,
+FROM ingest.key_rotations
+WHERE retired_at > (
+    SELECT snapshot_at FROM ingest.backup_state WHERE id = 1 AND snapshot_at > now() - interval '36 hours')`,
 	stmt.Scans("relay_keys", "escrow_secrets", "signing_keys"))
 
 // maxLag is how far behind a consumer may be.

@@ -41,13 +41,14 @@ var allowedKinds = []uint32{
 type Overlays struct {
 	ingestv1.UnimplementedOverlayServiceServer
 
-	db  *events.Store
-	key *nostr.SecretKey
+	db         *events.Store
+	key        *nostr.SecretKey
 	keyCurrent func() error
-	now func() time.Time
+	now        func() time.Time
 }
 
-// NewOverlays returns an Overlays. If key is nil, it signs nothing. While keyCurrent fails, it does not use the key.
+// NewOverlays returns an Overlays. If key is nil, it signs nothing. While keyCurrent fails, it does
+// not use the key.
 func NewOverlays(db *events.Store, key *nostr.SecretKey, keyCurrent func() error, now func() time.Time) *Overlays {
 	return &Overlays{db: db, key: key, keyCurrent: keyCurrent, now: now}
 }

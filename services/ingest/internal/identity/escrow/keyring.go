@@ -1,24 +1,24 @@
 package escrow
 
 import (
-	"sync/atomic"
-	"encoding/hex"
-	"context"
 	"bytes"
+	"context"
 	"crypto/cipher"
 	"crypto/hkdf"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/crypto/chacha20poly1305"
 
-	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 )
 
 // A sealed value is the secret's ID, a nonce and the XChaCha20-Poly1305 ciphertext.
@@ -125,10 +125,11 @@ func (k *Keyring) PreviousIDs() [][]byte {
 	return slices.Delete(k.IDs(), current, min(current+1, len(k.ids)))
 }
 
-// Register makes the first secret current, if the list also has the secret that it replaces or lostID names that
-// secret. If the first secret is retired, the keyring uses the current one instead. For example, a replica with
-// "OLD,NEW" encrypts with NEW once another replica has started with "NEW,OLD". Register returns an error that
-// matches keystate.ErrNotCurrent if the list lacks the current secret.
+// Register makes the first secret current, if the list also has the secret that it replaces or
+// lostID names that secret. If the first secret is retired, the keyring uses the current one
+// instead. For example, a replica with "OLD,NEW" encrypts with NEW once another replica has started
+// with "NEW,OLD". Register returns an error that matches keystate.ErrNotCurrent if the list lacks
+// the current secret.
 func (k *Keyring) Register(ctx context.Context, conn *pgx.Conn, lostID string) error {
 	ids := k.HexIDs()
 	first := ""
