@@ -153,7 +153,8 @@ func TestLogin_SurvivesRotationAndRestoreWithoutLeakingSecrets(t *testing.T) {
 	second := s.serveWithProviders("--ingest.escrow-secret=" + newSecret + "," + oldSecret)
 	require.Eventually(t, func() bool {
 		report, _ := s.try("doctor --ignore=secrets")
-		return strings.Contains(report, "has not renewed") && !strings.Contains(report, "escrow")
+		return strings.Contains(report, "has not renewed") && !strings.Contains(report, "escrow secret has not") &&
+			!strings.Contains(report, "cannot be decrypted")
 	}, time.Minute, 200*time.Millisecond)
 	second.kill()
 

@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// relayKey is fixed, because a built company keeps the events that it signed.
+	// relayKey is fixed, because a built company refuses other keys. It is also the audit key and the
+	// escrow secret.
 	relayKey = "00000000000000000000000000000000000000000000000000000000000000a1"
 	// settleTimeout includes signing the state of every channel on a slow machine.
 	settleTimeout = 30 * time.Minute
@@ -164,6 +165,7 @@ func (p *postgres) build(ctx context.Context, bin string, s size, name string) e
 func (db *database) serve(ctx context.Context, bin string) (*local.Server, error) {
 	return local.StartServer(ctx, local.AnyCPU, filepath.Join(bin, "apiary"), append([]string{
 		"--postgres.url", db.url, "--ingest.relay-key", relayKey, "--workflow.push-allow", "127.0.0.1",
+		"--audit.signing-key", relayKey, "--ingest.escrow-secret", relayKey,
 	}, local.NoRateLimits...)...)
 }
 
