@@ -51,8 +51,8 @@ func (p *Proxy) readIssues(r *http.Request) ([]byte, error) {
 	case r.Method != http.MethodGet:
 		return nil, githost.Refusal("Blocked a write to a Git host's API. A turn can only read from it.")
 	case i < 0:
-		return nil, githost.Refusal(fmt.Sprintf("Blocked the issues of %.100s. The agent's owner can allow them for "+
-			"this channel with --repository and its option issues.", p.turn.Secrets.Apply(name)))
+		return nil, githost.Refusal(fmt.Sprintf("Blocked the issues of %.100s. They are not granted to this channel.",
+			p.turn.Secrets.Apply(name)))
 	case p.turn.Activity.CountAPIRequest() > maxAPIRequests:
 		return nil, githost.Refusal(fmt.Sprintf("Blocked a request to a Git host's API. A turn can send %d.", maxAPIRequests))
 	}
