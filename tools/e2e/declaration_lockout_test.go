@@ -1,6 +1,7 @@
 package e2e_test
 
 import (
+	"encoding/json"
 	"net/http"
 	"time"
 
@@ -14,29 +15,43 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// Mal is an owner who is about to leave, and tries to keep the next owners out.
+// No sign-in lifts a ban or a deactivation, even if its claims make an owner.
 
-func admitsDeactivatedOwner(d *declaredCompany) {
+// provisionInactive creates a deactivated SCIM user with the key of an owner.
+func (co *company) provisionInactive(owner *nostr.SecretKey, name string) {
+	user := json.RawMessage(scimBody("User", `"userName":"`+name+`@corp.example","externalId":"`+name+`","active":false`))
+	require.NoError(co, co.call(owner, http.MethodPost, "/scim/v2/Users", user, new(json.RawMessage)))
+}
+
+func refusesBannedOwner(d *declaredCompany) {
+	d.spec.SignIn.AdminGroups = []string{"support"}
 	d.apply("created")
-	d.join("mal", "it")
+	d.join("mallory", "support")
 	d.join("ada", "staff")
-	token, err := api.CreateToken.Call(d.Context(), d.as(d.key("mal")),
-		api.TokenRequest{Name: "provider", Grant: api.Grant{Scopes: []string{api.ScopeSCIM}}})
-	require.NoError(d, err)
-	header := http.Header{"Authorization": {"Bearer " + token.Secret}, "Content-Type": {"application/scim+json"}}
-	for _, name := range []string{"vera", "ada"} { // only Ada has signed in before
-		user := scimBody("User", `"userName":"`+name+`","externalId":"`+name+`","active":false`)
-		status, body := e2e.HTTP(d, http.MethodPost, d.c.Gateway(0), d.host, "/scim/v2/Users", header, user)
-		require.Equal(d, http.StatusCreated, status, body)
-		d.provider.SetAccount(name, oidctest.Claims{"groups": "staff"})
-		require.ErrorContains(d, errOf(d.link(d.key(name), name)), "deactivated")
-
-		require.Equal(d, "owner", d.join(name, "it"))
-		require.NoError(d, d.enter(d.key(name)))
+	mustCommand(d.T, d.dial("mallory"), nostr.KindBan, pTag(user(d.T, "ada")))
+	for _, group := range []string{"it", "staff"} {
+		d.provider.SetAccount("ada", oidctest.Claims{"groups": group})
+		require.ErrorContains(d, errOf(d.link(d.key("ada"), "ada")), "banned")
 	}
 }
 
-func admitsOwnerWithoutKey(d *declaredCompany) {
+func refusesDeactivatedOwner(d *declaredCompany) {
+	d.apply("created")
+	d.join("mal", "it")
+	d.join("ada", "it")
+	d.provisionInactive(d.key("mal"), "ada")
+	mustCommand(d.T, d.dial("mal"), nostr.KindBan, pTag(user(d.T, "ada")))
+	d.provisionInactive(d.key("mal"), "vera") // she has never signed in
+	for _, name := range []string{"ada", "vera"} {
+		for _, group := range []string{"it", "staff"} {
+			d.provider.SetAccount(name, oidctest.Claims{"groups": group})
+			require.ErrorContains(d, errOf(d.link(d.key(name), name)), "deactivated")
+		}
+	}
+}
+
+// Mal is an owner who is about to leave, and tries to keep the next owners out.
+func refusesOwnerWithoutKey(d *declaredCompany) {
 	d.apply("created")
 	d.join("mal", "it")
 	d.owner = d.key("mal")
@@ -55,10 +70,8 @@ func admitsOwnerWithoutKey(d *declaredCompany) {
 
 	for _, name := range []string{"vera", "ada"} {
 		fresh := d.key(name + "'s next key")
-		require.ErrorContains(d, errOf(d.link(fresh, name)), "another key")
 		d.provider.SetAccount(name, oidctest.Claims{"groups": "it"})
-		require.Equal(d, "owner", d.mustLink(fresh, name).Role)
-		require.ErrorContains(d, errOf(d.link(d.key("a third key"), name)), "another key", "she has used this one")
+		require.ErrorContains(d, errOf(d.link(fresh, name)), "another key", "a fresh key would escape a ban")
 	}
 }
 

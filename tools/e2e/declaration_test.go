@@ -91,9 +91,9 @@ func TestDeclaration(t *testing.T) {
 		"refuses other changes":              refusesOtherChanges,
 		"trusts only verified addresses":     trustsOnlyVerifiedAddresses,
 		"lets owners come and go":            letsOwnersComeAndGo,
-		"admits an owner who was banned":     admitsBannedOwner,
-		"admits a deactivated owner":         admitsDeactivatedOwner,
-		"admits an owner whose key is gone":  admitsOwnerWithoutKey,
+		"refuses an owner who was banned":    refusesBannedOwner,
+		"refuses a deactivated owner":        refusesDeactivatedOwner,
+		"refuses an owner whose key is gone": refusesOwnerWithoutKey,
 		"leaves owners a network":            leavesOwnersANetwork,
 		"follows a new secret or provider":   followsNewProvider,
 		"adopts an existing community":       adoptsExistingCommunity,
@@ -233,21 +233,6 @@ func letsOwnersComeAndGo(d *declaredCompany) {
 	d.await(func() bool { return d.enter(d.key("cy")) != nil })
 	d.c.SetRole(d, d.host, user(d.T, "cy"), "member")
 	require.Equal(d, "member", d.role("cy"), "no renewal would demote a disabled account")
-}
-
-func admitsBannedOwner(d *declaredCompany) {
-	d.spec.SignIn.AdminGroups = []string{"support"}
-	d.apply("created")
-	d.join("mallory", "support")
-	d.join("ada", "staff")
-	mustCommand(d.T, d.dial("mallory"), nostr.KindBan, pTag(user(d.T, "ada")))
-	d.provider.SetAccount("ada", oidctest.Claims{"groups": "support"})
-	require.ErrorContains(d, errOf(d.link(d.key("ada"), "ada")), "banned")
-
-	require.Equal(d, "owner", d.join("ada", "it"))
-	require.NoError(d, d.enter(d.key("ada")))
-	d.owner = d.key("ada")
-	d.awaitAudit("user.unbanned")
 }
 
 func followsNewProvider(d *declaredCompany) {

@@ -40,7 +40,6 @@ var sanctionTableUsers = map[string][]string{
 		"services/ingest/internal/admin/moderation.sqlMoveSanctions",
 		"services/ingest/internal/admin/moderation.sqlDisown",
 		"services/ingest/internal/identity/account.sqlBanLapsed",
-		"services/ingest/internal/identity/account.sqlLiftBan",
 	},
 	"records the memberships that a ban ended": {
 		"services/ingest/internal/admin/moderation.sqlFormerAccess",

@@ -173,7 +173,7 @@ type Admission struct {
 }
 
 // SignIn makes the account's key a member with a lease, and starts a session. A refusal changes
-// nothing, and is a [fault.Error].
+// nothing, and is a [fault.Error]. No claim lifts a ban or a deactivation.
 func (s *Store) SignIn(ctx context.Context, l Login) (a Admission, err error) {
 	_, err = s.db.ModifyActive(ctx, l.Provider.Community, nostr.PubKey{}, func(tx *txn.Tx) (err error) {
 		a, err = s.signIn(ctx, tx, l)
@@ -197,14 +197,11 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 		return a, err
 	}
 	p, err := findOrCreate(ctx, tx, provider.Issuer, l.Claims)
-	if err == nil && role == access.RoleOwner {
-		p, err = restoreOwner(ctx, tx, p, l.OwnKey)
-	}
 	if err != nil {
 		return a, err
 	}
 	a.First = p.PubKey.IsZero()
-	deactivated, err := isDeactivated(ctx, tx, p, l.Claims, role)
+	deactivated, err := isDeactivated(ctx, tx, p, l.Claims)
 	switch {
 	case err != nil:
 		return a, err
@@ -222,11 +219,6 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 		return a, err
 	}
 	tx.Actor = p.PubKey
-	if role == access.RoleOwner {
-		if err := liftBan(ctx, tx, p); err != nil {
-			return a, err
-		}
-	}
 	if err := s.startSession(ctx, tx, p, l); err != nil {
 		return a, err
 	}
@@ -277,11 +269,9 @@ func adoptUser(ctx context.Context, tx *txn.Tx, p Person, externalID string) (Pe
 	return ByID(ctx, tx.Reader, p.ID)
 }
 
-// isDeactivated ignores another row of SCIM's if the claims make p an owner. See restoreOwner.
-func isDeactivated(
-	ctx context.Context, tx *txn.Tx, p Person, c Claims, claimed access.Role,
-) (deactivated bool, err error) {
-	if !p.Active || claimed == access.RoleOwner || c.ExternalID == "" || c.ExternalID == p.ExternalID {
+// isDeactivated reports whether SCIM has deactivated p, or a separate user with the external ID in c.
+func isDeactivated(ctx context.Context, tx *txn.Tx, p Person, c Claims) (deactivated bool, err error) {
+	if !p.Active || c.ExternalID == "" || c.ExternalID == p.ExternalID {
 		return !p.Active, nil
 	}
 	if err := sqlDeactivated(tx.Community, c.ExternalID).Scan(ctx, tx.Conn, &deactivated); err != nil {

@@ -330,7 +330,7 @@ func (s *Store) Renew(ctx context.Context, provider Provider, p Person, claims C
 		}
 	}
 	return s.inSession(ctx, p, func(tx *txn.Tx, p Person) error {
-		switch deactivated, err := isDeactivated(ctx, tx, p, claims, role); {
+		switch deactivated, err := isDeactivated(ctx, tx, p, claims); {
 		case err != nil:
 			return err
 		case deactivated:

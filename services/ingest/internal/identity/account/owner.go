@@ -38,60 +38,11 @@ var sqlAppointed = stmt.Query1[tenant.ID, personRow](`
 SELECT `+personColumns+` FROM ingest.people p
 WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND p.appointed`, stmt.ScansCommunity("people"))
 
-var sqlLiftBan = stmt.Exec2[tenant.ID, nostr.PubKey](`
-DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2
-    AND (expires_at IS NULL OR expires_at > now())`)
-
-type keyState struct{ Unused, Retired bool }
-
-// sqlKeyState returns whether person $2 has not signed in since they got their key, and whether it has been replaced.
-var sqlKeyState = stmt.Query2[tenant.ID, string, keyState](`
-SELECT p.signed_in_at IS NULL AS unused, ` + access.CurrentKey("$1", "p.pubkey") + ` <> p.pubkey AS retired
-FROM ingest.people p WHERE p.community_id = $1 AND p.id = $2`)
-
 var errAppointed = declared.Refusal("this key is an owner through company sign-in; " +
 	"change the account's groups at the provider, or the owners in the community's declaration")
 
 // namesOwners reports whether claims can make someone an owner.
 func (p Provider) namesOwners() bool { return len(p.OwnerGroups)+len(p.OwnerEmails) > 0 }
-
-// restoreOwner undoes what would keep out a person whose claims make them an owner. Only the operator names owners,
-// so no one in the community can veto one. That includes SCIM, whose token any owner can make. ownKey is as in Login.
-func restoreOwner(ctx context.Context, tx *txn.Tx, p Person, ownKey nostr.PubKey) (Person, error) {
-	if err := SetActive(ctx, tx, p, true); err != nil {
-		return p, err
-	}
-	p.Active = true
-	if p.PubKey.IsZero() {
-		return p, nil
-	}
-	key, err := sqlKeyState(tx.Community, p.ID).One(ctx, tx.Conn)
-	if err != nil {
-		return p, fmt.Errorf("check owner's key: %w", err)
-	}
-	// A moderator may have given the account a key that the person does not hold.
-	if isForeign := key.Unused && !p.Escrowed && ownKey != p.PubKey; !isForeign && !key.Retired {
-		return p, nil
-	}
-	if err := Detach(ctx, tx, p); err != nil {
-		return p, err
-	}
-	return ByID(ctx, tx.Reader, p.ID)
-}
-
-// liftBan completes restoreOwner once the key is known. As after a removal, the person does not get their former
-// channels back.
-func liftBan(ctx context.Context, tx *txn.Tx, p Person) error {
-	tag, err := sqlLiftBan(tx.Community, p.PubKey).Exec(ctx, tx.Conn)
-	if err != nil {
-		return fmt.Errorf("lift owner's ban: %w", err)
-	}
-	if tag.RowsAffected() == 0 {
-		return nil
-	}
-	tx.Audit(audit.UserUnbanned, audit.User(p.PubKey).With("cause", "owner"))
-	return tx.BumpACL(ctx, p.PubKey)
-}
 
 // resign makes p a member if their claims have made them an owner. Later claims can appoint them again.
 func resign(ctx context.Context, tx *txn.Tx, p Person) error {

@@ -120,7 +120,7 @@ func limitRole(ctx context.Context, tx *txn.Tx, p Person, current, claimed acces
 	case rank(held) > rank(limit):
 		limit = ""
 	}
-	// Only the operator names owners, so nobody in the community can veto one.
+	// Only the operator names owners, so a demotion does not keep anyone from becoming one.
 	if limit != "" && rank(limit) < rank(claimed) && claimed != access.RoleOwner {
 		claimed = limit
 	}
