@@ -56,6 +56,10 @@ func (s *Server) fetch(w *response, r *http.Request, repo *catalog.Repository) e
 	if err != nil || len(request) > maxFetchRequest {
 		return fault.New(fault.Invalid, "the fetch request is truncated or too large")
 	}
+	if request, err = sanitizeFetch(request, protocolVersion(r)); err != nil {
+		_, _ = io.WriteString(w, packet("ERR "+fault.Message(err))) // git does not display the body of a failed POST
+		return err
+	}
 	dir, err := s.Cache.Open(r.Context(), repo.Snapshot)
 	if err != nil {
 		return err

@@ -30,3 +30,21 @@ func FuzzReadCommands(f *testing.F) {
 		_, _ = gitrepo.Refs{}.Apply(c.updates)
 	})
 }
+
+// FuzzSanitizeFetch checks that git receives no line that the relay would refuse or remove.
+func FuzzSanitizeFetch(f *testing.F) {
+	want := packet("want " + zeroID + "\n")
+	f.Add(packet("command=fetch")+delimiterPacket+want+want+packet("filter blob:none")+flushPacket, true)
+	f.Add(packet("want "+zeroID+" ofs-delta\n")+flushPacket+packet("have "+zeroID)+packet("done\n"), false)
+	f.Fuzz(func(t *testing.T, request string, modern bool) {
+		version := map[bool]int{true: 2}[modern]
+		forwarded, err := sanitizeFetch([]byte(request), version)
+		if err != nil {
+			return
+		}
+		require.LessOrEqual(t, len(forwarded), len(request))
+		again, err := sanitizeFetch(forwarded, version)
+		require.NoError(t, err)
+		require.Equal(t, forwarded, again)
+	})
+}

@@ -36,9 +36,7 @@ const config = `
 	writeReverseIndex = false
 [uploadpack]
 	allowReachableSHA1InWant = true
-	allowFilter = true # an agent's checkout of a large repository starts without its files
-[uploadpackfilter "sparse:oid"]
-	allow = false # the client's patterns could take any time to match
+	allowFilter = true # package git lists the filters that a request may use
 [receive]
 	unpackLimit = 1 # always keep the pack
 	fsckObjects = true

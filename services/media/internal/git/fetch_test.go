@@ -1,0 +1,95 @@
+package git_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/platform/objstore"
+	"github.com/apiary-relay/apiary/pkg/testkit/gittest"
+)
+
+// rawFetch sends lines as pkt-lines, and returns the response. "0000" and "0001" are sent as they are.
+func (f *fixture) rawFetch(r replica, version int, lines ...string) string {
+	var body strings.Builder
+	for _, line := range lines {
+		if line != "0000" && line != "0001" {
+			line = fmt.Sprintf("%04x%s\n", len(line)+5, line)
+		}
+		body.WriteString(line)
+	}
+	req, err := http.NewRequestWithContext(f.Context(), http.MethodPost, r.url+"/git-upload-pack",
+		strings.NewReader(body.String()))
+	require.NoError(f, err)
+	req.Header.Set("Content-Type", "application/x-git-upload-pack-request")
+	req.Header.Set("Git-Protocol", fmt.Sprint("version=", version))
+	resp, err := http.DefaultClient.Do(req)
+	require.NoError(f, err)
+	defer resp.Body.Close()
+	response, err := io.ReadAll(resp.Body)
+	require.NoError(f, err)
+	return string(response)
+}
+
+func numbered(format string, n int) (lines []string) {
+	for i := range n {
+		lines = append(lines, fmt.Sprintf(format, i+1))
+	}
+	return lines
+}
+
+func TestFetch_BoundsTheCostOfARequest(t *testing.T) {
+	f := newFixture(t, objstore.Config{})
+	r := f.start()
+	tip := f.local.Commit("main", "", 3)
+	f.local.Git("tag", "old", "main~2")
+	f.local.Git("push", r.url, "main", "old")
+	fetch := func(arguments ...string) string {
+		lines := append([]string{"command=fetch", "0001", "want " + tip}, arguments...)
+		return f.rawFetch(r, 2, append(lines, "done", "0000")...)
+	}
+
+	t.Run("refuses filters that are not listed", func(t *testing.T) {
+		combined := "combine:" + strings.Join(numbered("blob:limit=%d", 4000), "+")
+		for _, filter := range []string{combined, "combine:blob:none+tree:0", "tree:1", "sparse:oid=" + tip} {
+			for _, response := range []string{
+				fetch("filter " + filter), f.rawFetch(r, 0, "want "+tip+" filter", "filter "+filter, "0000", "done"),
+			} {
+				require.Regexp(t, `^....ERR .*blob:none`, response)
+				require.NotContains(t, response, "PACK")
+			}
+		}
+		f.local.Fails("blob:none", "clone", "--filter=tree:1", r.url, t.TempDir())
+	})
+	t.Run("refuses other costly arguments", func(t *testing.T) {
+		require.Contains(t, fetch(numbered("deepen-not v%d", 100)...), "ERR too many deepen-not")
+		require.Contains(t, f.rawFetch(r, 2, "command=object-info", "0001", "size", "oid "+tip, "0000"), "ERR ")
+	})
+	t.Run("ignores what only costs time", func(t *testing.T) {
+		repeated := f.rawFetch(r, 2, "command=fetch", "0001", "want "+tip, "have "+tip, "have "+tip, "0000")
+		require.Equal(t, 1, strings.Count(repeated, "ACK "))
+		prefixes := append([]string{"command=ls-refs", "0001"}, numbered("ref-prefix refs/x%d", 1000)...)
+		require.Contains(t, f.rawFetch(r, 2, append(prefixes, "0000")...), "refs/heads/main")
+		haves := append([]string{"want " + tip + " multi_ack_detailed", "0000"}, numbered("have %040x", 1000)...)
+		require.NotContains(t, f.rawFetch(r, 0, append(haves, "have "+tip, "0000")...), "ACK")
+	})
+	t.Run("serves what git asks for", func(t *testing.T) {
+		if testing.Short() {
+			t.Skip("clones many times; run make test-all")
+		}
+		for _, version := range []string{"0", "2"} {
+			for _, option := range []string{
+				"--filter=blob:none", "--filter=blob:limit=1k", "--filter=tree:0", "--filter=object:type=commit",
+				"--depth=1", "--shallow-exclude=old", "--shallow-since=1971-01-01",
+			} {
+				clone := gittest.Clone(t, "--config=protocol.version="+version, "--no-checkout", option, r.url)
+				require.Equal(t, tip, clone.Git("rev-parse", "main"))
+				clone.Git("fetch", "--deepen=1")
+			}
+		}
+	})
+}
