@@ -12,6 +12,7 @@ import (
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/declaration"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/offboarding"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/scim"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -34,9 +35,10 @@ func (s *Service) buildHandler(deps Deps) (http.Handler, error) {
 	s.keyTransfers.Handle(m)
 	s.names.Handle(m)
 	s.holds.Handle(m)
-	(&scim.Server{DB: s.store, Groups: s.groups, Observe: s.metrics.recordSCIM}).Handle(m)
+	(&scim.Server{DB: s.store, Accounts: s.accounts, Groups: s.groups, Observe: s.metrics.recordSCIM}).Handle(m)
 	(&settings.Server{DB: s.store, Communities: s.communities}).Handle(m)
 	(&communities.Server{Store: s.communities, Announce: s.announce, WakePurge: s.deleted.Fire}).Handle(m)
+	(&offboarding.Server{DB: s.store, Accounts: s.accounts, Communities: s.communities}).Handle(m)
 	(&declaration.Server{DB: s.store, Communities: s.communities, SignIn: s.oidc}).Handle(m)
 	httpapi.Handle(m, api.GetStatus, func(ctx context.Context, _ httpapi.Caller, in api.StatusQuery) (api.Status, error) {
 		return status(ctx, deps.Status, &statusv1.GetStatusRequest{Diagnose: in.Diagnose})

@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/offboarding"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
@@ -70,6 +71,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.accounts.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
 		return names.FollowProvider(ctx, tx, p.PubKey, p.Name)
 	})
+	s.accounts.OnActivation(offboarding.FollowAccount)
 	s.names = &names.Server{DB: s.store}
 	s.huddles = &huddle.Server{DB: s.store}
 	s.keyTransfers = keytransfer.New(s.store, s.accounts, commands)

@@ -15,7 +15,12 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// No sign-in lifts a ban or a deactivation, even if its claims make an owner.
+// No sign-in lifts a ban or a deactivation, even if its claims make an owner. The operator is the way back.
+
+func (co *company) reinstate(person string) error {
+	in := api.ReinstateRequest{CommunityRef: api.CommunityRef{Host: co.host}, Person: person}
+	return errOf(api.ReinstateMember.Call(co.Context(), co.c.Operator(co), in))
+}
 
 // provisionInactive creates a deactivated SCIM user with the key of an owner.
 func (co *company) provisionInactive(owner *nostr.SecretKey, name string) {
@@ -33,6 +38,13 @@ func refusesBannedOwner(d *declaredCompany) {
 		d.provider.SetAccount("ada", oidctest.Claims{"groups": group})
 		require.ErrorContains(d, errOf(d.link(d.key("ada"), "ada")), "banned")
 	}
+
+	require.ErrorContains(d, d.reinstate("nobody@corp.example"), "no account")
+	require.NoError(d, d.reinstate(d.key("ada").PubKey().String()))
+	require.Equal(d, "owner", d.join("ada", "it"))
+	require.NoError(d, d.enter(d.key("ada")))
+	d.owner = d.key("ada")
+	d.awaitAudit("user.reinstated")
 }
 
 func refusesDeactivatedOwner(d *declaredCompany) {
@@ -47,7 +59,27 @@ func refusesDeactivatedOwner(d *declaredCompany) {
 			d.provider.SetAccount(name, oidctest.Claims{"groups": group})
 			require.ErrorContains(d, errOf(d.link(d.key(name), name)), "deactivated")
 		}
+		require.NoError(d, d.reinstate(name+"@Corp.example"))
+		require.Equal(d, "owner", d.join(name, "it"))
+		require.NoError(d, d.enter(d.key(name)))
 	}
+}
+
+func reportsLockedOutOwners(d *declaredCompany) {
+	findings := func() string {
+		status, err := api.GetStatus.Call(d.Context(), d.c.Operator(d), api.StatusQuery{Diagnose: true})
+		require.NoError(d, err)
+		return string(status)
+	}
+	remedy := "apiary community reinstate " + d.host
+	d.apply("created")
+	d.join("ada", "it")
+	d.provisionInactive(d.key("ada"), "vera")
+	require.NotContains(d, findings(), remedy)
+	d.provisionInactive(d.key("ada"), "ada")
+	require.Contains(d, findings(), remedy)
+	require.NoError(d, d.reinstate("ada@corp.example"))
+	require.Equal(d, "owner", d.join("ada", "it"))
 }
 
 // Mal is an owner who is about to leave, and tries to keep the next owners out.
@@ -72,6 +104,10 @@ func refusesOwnerWithoutKey(d *declaredCompany) {
 		fresh := d.key(name + "'s next key")
 		d.provider.SetAccount(name, oidctest.Claims{"groups": "it"})
 		require.ErrorContains(d, errOf(d.link(fresh, name)), "another key", "a fresh key would escape a ban")
+		require.NoError(d, d.reinstate(name))
+		require.Equal(d, "owner", d.mustLink(fresh, name).Role)
+		require.NoError(d, d.reinstate(name))
+		require.ErrorContains(d, errOf(d.link(d.key("a third key"), name)), "another key", "she has used this one")
 	}
 }
 

@@ -94,6 +94,7 @@ func TestDeclaration(t *testing.T) {
 		"refuses an owner who was banned":    refusesBannedOwner,
 		"refuses a deactivated owner":        refusesDeactivatedOwner,
 		"refuses an owner whose key is gone": refusesOwnerWithoutKey,
+		"reports that owners are locked out": reportsLockedOutOwners,
 		"leaves owners a network":            leavesOwnersANetwork,
 		"follows a new secret or provider":   followsNewProvider,
 		"adopts an existing community":       adoptsExistingCommunity,

@@ -1,8 +1,11 @@
 package e2e_test
 
 import (
+	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -101,6 +104,7 @@ var matrixColumns = []column{
 		agentLacks: allRights,
 	},
 	{name: "banned", short: true, session: true, turn: true, revoke: (*scene).ban, lacks: allRights},
+	{name: "offboarded", session: true, turn: true, revoke: (*scene).offboard, lacks: allRights},
 	{
 		name: "banned from an open community",
 		revoke: func(s *scene) {
@@ -199,6 +203,11 @@ func (s *scene) makeGuest() {
 }
 
 func (s *scene) ban() { s.command(s.owner, nostr.KindBan, pTag(s.key("person"))) }
+
+func (s *scene) offboard() {
+	body := `{"pubkeys":["` + nostrtest.PubKey(s.key("person")).String() + `"]}`
+	require.True(s, s.targetOwner().can(http.MethodPost, api.Offboard.Path(), body), s.lastResponse)
+}
 
 // replaceKey transfers the person's access to a new key.
 func (s *scene) replaceKey() {

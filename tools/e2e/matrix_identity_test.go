@@ -8,6 +8,7 @@ import (
 )
 
 var identityRows = []row{
+	routeRow(api.Offboard.Pattern, "", `{"dry_run":true,"pubkeys":["`+strings.Repeat("a", 64)+`"]}`, moderate, ""),
 	routeRow(api.ListTransfers.Pattern, "", "", moderate, ""),
 	{
 		name: "withdraw an approval", covers: []string{api.WithdrawTransfer.Pattern}, needs: moderate,

@@ -75,7 +75,7 @@ func restoresDeletedUser(co *company) {
 		_ = co.call(co.owner, http.MethodDelete, "/scim/v2/Users"+path, nil, nil) // cannot decode an empty response
 		_, err := co.trySignIn("ada")
 		require.ErrorContains(co, err, "deactivated")
-		require.ErrorContains(co, co.enter(key), lapsedMessage)
+		require.ErrorContains(co, co.enter(key), "banned")
 	}
 	drop(scim(http.MethodPut, scim(http.MethodPost, "", "ada"), ""))
 

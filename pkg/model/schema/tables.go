@@ -107,6 +107,7 @@ var tables = []Table{
 
 	// Members.
 	{Name: "ingest.community_members", NoFence: underLock},
+	{Name: "ingest.admissions", NoFence: underLock},
 	{Name: "ingest.invites", NoFence: underLock},
 	{Name: "ingest.agents", NoFence: underLock},
 	{Name: "ingest.revoked_agents", NoFence: underLock},

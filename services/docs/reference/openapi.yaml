@@ -79,7 +79,7 @@ paths:
       parameters:
         - name: all
           in: query
-          description: all lists the whole community's. It requires a moderator.
+          description: all lists all agents of the community. It requires a moderator.
           schema: {type: boolean}
       responses:
         "200":
@@ -105,8 +105,8 @@ paths:
     delete:
       operationId: RevokeAgent
       tags: [agent]
-      summary: Ends an agent for good
-      description: 'Its owner and moderators may. Caller: member.'
+      summary: Revokes an agent permanently
+      description: 'The agent''s owner and moderators may call it. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: agent
@@ -141,8 +141,8 @@ paths:
     post:
       operationId: ReplaceAgentToken
       tags: [agent]
-      summary: Revokes an agent's runner credential and returns a new one
-      description: 'Only its owner may. Caller: member.'
+      summary: Revokes an agent's runner credential and returns a new credential
+      description: 'Only the agent''s owner may call it. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: agent
@@ -192,7 +192,7 @@ paths:
       operationId: ListChannelMembers
       tags: [directory]
       summary: Lists a channel's owners, admins and other members, each in order of joining
-      description: 'With q, it lists them by name. A hidden channel gets 404, as a missing one does. Caller: member.'
+      description: 'With q, it lists them by name. A hidden channel gets 404, as a missing channel does. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       parameters:
         - {name: channel, in: path, required: true, schema: {type: string}}
@@ -314,7 +314,7 @@ paths:
           description: OK
         default: {$ref: '#/components/responses/Error'}
     post:
-      operationId: CreateGroup
+      operationId: CreateChannel
       tags: [group]
       summary: Creates a group
       description: 'Only an owner can create one that has a claim. Caller: moderator. Maximum body: 4 KiB.'
@@ -426,7 +426,7 @@ paths:
         - name: prefix
           in: path
           required: true
-          description: prefix has at least 8 lowercase hex digits.
+          description: prefix consists of at least 8 lowercase hex digits.
           schema: {type: string}
       responses:
         "200":
@@ -618,7 +618,7 @@ paths:
     delete:
       operationId: DenyLogin
       tags: [session]
-      summary: Ends a login that waits for approval
+      summary: Rejects a login that waits for approval
       description: 'Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: code, in: path, required: true, schema: {type: string}}]
@@ -643,7 +643,7 @@ paths:
       operationId: ApproveLogin
       tags: [session]
       summary: Lets the device act as the caller
-      description: 'Its session ends no later than the caller''s, and cannot approve other logins. Caller: member. Maximum body: 1 KiB.'
+      description: 'The device''s session expires no later than the caller''s session, and cannot approve other logins. Caller: member. Maximum body: 1 KiB.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: code, in: path, required: true, schema: {type: string}}]
       requestBody:
@@ -885,6 +885,22 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/NotificationAccount'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/offboard:
+    post:
+      operationId: Offboard
+      tags: [offboarding]
+      summary: Bans people permanently, and revokes everything that acts for them
+      description: 'The caller must outrank each person, so only OffboardMember can offboard an owner. Either all of the people are offboarded, or none is. Lifting a ban restores the person''s membership, but not what was revoked. Repeating the call is harmless. Caller: moderator. Maximum body: 16 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/OffboardRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Offboarding'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/read:
     post:
       operationId: MarkRead
@@ -1041,7 +1057,7 @@ paths:
       operationId: EndSession
       tags: [session]
       summary: Signs the calling session out
-      description: 'Unlike RevokeToken, it keeps the API tokens, agents and sessions that this one made. Caller: any key.'
+      description: 'Unlike RevokeToken, it keeps the API tokens, agents and sessions that this session created. Caller: any key.'
       security: [{nip98: []}, {apiToken: [account]}]
       responses:
         "200":
@@ -1388,7 +1404,7 @@ paths:
         - name: id
           in: path
           required: true
-          description: id is a TurnApproval's, or the id of an event that the relay holds for approval.
+          description: id is the id of a TurnApproval, or the id of an event that the relay holds for approval.
           schema: {type: string}
       responses:
         "200":
@@ -1415,7 +1431,7 @@ paths:
     post:
       operationId: FinishTurn
       tags: [turn]
-      summary: Posts the reply and ends the turn's credential
+      summary: Posts the reply and revokes the turn's credential
       description: 'Repeating it has no effect. Caller: member. Maximum body: 512 KiB.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
       parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
@@ -1461,7 +1477,7 @@ paths:
     post:
       operationId: ReleaseTurn
       tags: [turn]
-      summary: Ends a turn's lease without a reply, so that the next claim starts the turn again
+      summary: Releases a turn's lease without a reply, so that the next claim starts the turn again
       description: 'Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
       parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
@@ -1475,7 +1491,7 @@ paths:
       operationId: UseRemote
       tags: [turn]
       summary: Asks whether a turn may fetch or push a repository on a Git host, which the harness has granted to the turn's channel
-      description: 'The rules are those for the channel''s own repositories. Once the turn may fetch, it ends if it loses that right, so the harness need not ask again. It must ask before each push, which the relay audits. Caller: member. Maximum body: 4 KiB.'
+      description: 'The rules for the channel''s own repositories apply. Once the turn may fetch, the relay stops the turn if it loses that right, so the harness need not ask again. The harness must ask before each push, which the relay audits. Caller: member. Maximum body: 4 KiB.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
       parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
       requestBody:
@@ -1521,7 +1537,7 @@ paths:
     get:
       operationId: FindUsers
       tags: [directory]
-      summary: Lists everybody who has access and a name, including agents, by name
+      summary: Lists all users who have access and a name, including agents, by name
       description: 'A guest finds only the users who share a channel with them. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       parameters:
@@ -2043,7 +2059,7 @@ paths:
     post:
       operationId: RevokeGrant
       tags: [oauth]
-      summary: Ends the grant of the access or refresh token in the form's "token" (RFC 7009)
+      summary: Revokes the grant of the access or refresh token in the form's "token" (RFC 7009)
       description: 'Caller: anyone. Maximum body: 8 KiB.'
       security: []
       requestBody: {content: {application/x-www-form-urlencoded: {}}, required: true}
@@ -2182,7 +2198,7 @@ paths:
       operationId: ApplyDeclaration
       tags: [declaration]
       summary: Makes communities match a declaration, and creates those that are missing
-      description: 'What it declares cannot be changed in any other way. It replaces the relay''s previous declaration: what only that one had keeps its value, and can be changed again. Applying the same declaration twice changes nothing. Caller: operator. Maximum body: 1024 KiB.'
+      description: 'A declared setting cannot be changed in any other way. The declaration replaces the relay''s previous declaration: a setting that is no longer declared keeps its value, and can be changed again. Applying the same declaration twice changes nothing. Caller: operator. Maximum body: 1024 KiB.'
       security: [{nip98: []}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/Declaration'}}}
@@ -2213,7 +2229,7 @@ paths:
     get:
       operationId: ExportHold
       tags: [identity]
-      summary: Returns a page of a community's events in commit order, including private ones and those that a legal hold has kept
+      summary: Returns a page of a community's events in commit order, including private events and the events that a legal hold has kept
       description: 'Each call is audited. Caller: operator.'
       security: [{nip98: []}]
       parameters:
@@ -2282,11 +2298,43 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /operator/communities/offboard:
+    post:
+      operationId: OffboardMember
+      tags: [offboarding]
+      summary: Is Offboard for operators, who can offboard anyone
+      description: 'Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/OffboardMemberRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Offboarding'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/operator-key:
+    put:
+      operationId: SetOperatorKey
+      tags: [offboarding]
+      summary: Names the all-in-one's current operator key
+      description: 'If the community was created for another operator key, the current key takes over that key''s role and channels, and that key is removed (ADR 177). Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/MemberRef'}}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OperatorKeyChange'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /operator/communities/owner-invite:
     post:
       operationId: InviteOwner
       tags: [operator]
-      summary: Creates a single-use invite for the owner role, and revokes the previous one
+      summary: Creates a single-use invite for the owner role, and revokes the previous owner invite
       description: 'Caller: operator. Maximum body: 128 KiB.'
       security: [{nip98: []}]
       requestBody:
@@ -2341,6 +2389,23 @@ paths:
         "200":
           content:
             application/json: {schema: {$ref: '#/components/schemas/ReindexStarted'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/reinstate:
+    post:
+      operationId: ReinstateMember
+      tags: [offboarding]
+      summary: Lifts a person's ban and reactivates their company account
+      description: 'It is the way back for an owner who is locked out. The person''s former secrets and automations stay revoked. Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/ReinstateRequest'}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Reinstatement'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /operator/communities/release:
@@ -2984,7 +3049,7 @@ components:
         fingerprints:
           items: {type: string}
           type: array
-          description: 'fingerprints has 32 hex digits for each of channels, in the same order. Unlike a channel''s name and ID, its fingerprint never passes to another channel, so a harness grants repositories by it. The last 16 digits change when the channel widens: it becomes open or stops requiring an invitation, or it is open and its community opens.'
+          description: 'fingerprints contains 32 hex digits for each of channels, in the same order. Unlike a channel''s name and ID, its fingerprint never passes to another channel, so a harness grants repositories by it. The last 16 digits change when the channel becomes more visible: it becomes open or stops requiring an invitation, or it is open and its community opens.'
         waiting:
           type: integer
           description: waiting is the number of turns that have not started.
@@ -3025,7 +3090,7 @@ components:
           type: integer
           description: max_turns is the number of turns that the harness works on at once. If others than the owner may prompt the agent, one asker gets all but one of them.
       type: object
-      description: AgentHost is what a harness reports about itself. The relay cannot verify it.
+      description: AgentHost is a harness's description of itself. The relay cannot verify it.
     AgentList:
       properties: {agents: {items: {$ref: '#/components/schemas/Agent'}, type: array}}
       type: object
@@ -3072,7 +3137,7 @@ components:
           description: instructions are given to the model in every conversation. Whoever may prompt the agent can read them.
       type: object
       required: [name, anyone, prompters, daily_tokens]
-      description: AgentUpdate has an agent's new settings.
+      description: AgentUpdate contains an agent's new settings.
     Alias:
       properties:
         alias: {type: string}
@@ -3102,7 +3167,7 @@ components:
         communities: {items: {$ref: '#/components/schemas/AppliedCommunity'}, type: array}
       type: object
       required: [communities]
-      description: AppliedDeclaration has the declared communities in order, and then those that are no longer declared.
+      description: AppliedDeclaration lists the declared communities in order, and then the communities that are no longer declared.
     Approval:
       properties:
         token:
@@ -3157,7 +3222,7 @@ components:
     AttestRequest:
       properties:
         agent: {type: string, pattern: '^[0-9a-f]{64}$'}
-        conditions: {type: string, description: conditions has the syntax of NIP-OA.}
+        conditions: {type: string, description: conditions uses the syntax of NIP-OA.}
       type: object
       required: [agent]
       description: AttestRequest describes an attestation to sign.
@@ -3220,7 +3285,7 @@ components:
         hashes:
           items: {type: string, contentEncoding: base64}
           type: array
-          description: hashes have 32 bytes each.
+          description: hashes are 32 bytes long each.
       type: object
       required: [hashes]
       description: AuditProof is an inclusion or consistency proof.
@@ -3262,7 +3327,7 @@ components:
           description: role is the caller's role in the channel. It is absent for a non-member.
         member_count:
           type: integer
-          description: member_count includes imported authors whom nobody has claimed.
+          description: member_count includes unclaimed imported authors.
         participants:
           items: {type: string, pattern: '^[0-9a-f]{64}$'}
           type: array
@@ -3275,7 +3340,7 @@ components:
         channels: {items: {$ref: '#/components/schemas/Channel'}, type: array}
         next:
           type: string
-          description: next is the cursor of the next page. It is absent on the last one.
+          description: next is the cursor of the next page. It is absent on the last page.
       type: object
       required: [channels]
       description: ChannelPage is a page of channels.
@@ -3459,7 +3524,7 @@ components:
         parents:
           items: {type: string}
           type: array
-          description: parents has up to 16 IDs.
+          description: parents lists up to 16 commit IDs.
         author: {type: string, description: author and email are cut to 256 bytes.}
         email: {type: string}
         time:
@@ -3485,7 +3550,7 @@ components:
         hosts:
           items: {type: string}
           type: array
-          description: hosts has the primary hostname, and then the aliases in alphabetical order.
+          description: hosts lists the primary hostname, and then the aliases in alphabetical order.
         name: {type: string}
         access: {$ref: '#/components/schemas/Access'}
         members: {type: integer}
@@ -3773,7 +3838,7 @@ components:
         head: {$ref: '#/components/schemas/Commit'}
         diverged:
           type: boolean
-          description: diverged is set if each of base and head has commits that the other lacks. The new versions of the files are then those of the merge, and can differ from Head's.
+          description: diverged is set if each of base and head has commits that the other lacks. The new versions of the files then come from the merge, and can differ from the versions in head.
         review:
           type: string
           description: review identifies head and the whole change, for MergeBranch. It is set if the query has a base and no Paths, and there is no conflict.
@@ -3887,7 +3952,7 @@ components:
           description: 'warnings are short phrases, such as "Now executable", for what a reader of patch could miss: modes, links, submodules, invisible or look-alike characters, a guessed encoding, and a patch that is not shown.'
         old_mode:
           type: string
-          description: old_mode and new_mode are Git's file modes, such as 100644. old_mode is empty for an added file, and new_mode for a deleted one.
+          description: old_mode and new_mode are Git's file modes, such as 100644. old_mode is empty for an added file, and new_mode for a deleted file.
         new_mode: {type: string}
         patch:
           type: string
@@ -4025,7 +4090,7 @@ components:
         records: {items: {$ref: '#/components/schemas/HoldRecord'}, type: array}
         next:
           type: integer
-          description: next continues the export. An empty page is the last one.
+          description: next continues the export. An empty page marks the end of the export.
       type: object
       required: [records, next]
       description: HoldPage holds up to 1,000 records, or about 2 MiB.
@@ -4074,7 +4139,7 @@ components:
         default_channels:
           items: {type: string}
           type: array
-          description: 'default_channels has the IDs of up to 10 channels that new members join, except guests and agents. Each must be one that any member can join. Changed by: moderator.'
+          description: 'default_channels lists the IDs of up to 10 channels that new members join, except guests and agents. Any member must be able to join each channel. Changed by: moderator.'
         access:
           $ref: '#/components/schemas/Access'
           description: 'access says who can use the community. An owner chooses from allowed_access. Changed by: owner.'
@@ -4086,10 +4151,10 @@ components:
           description: 'agents is admit if a closed community admits its members'' agents (NIP-OA), or refuse. Changed by: owner.'
         session_days:
           type: integer
-          description: 'session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner.'
+          description: 'session_days is the maximum age of a session. Lowering it also shortens the existing sessions. Changed by: owner.'
         token_days:
           type: integer
-          description: 'token_days is the maximum age of an API token or an assistant''s grant. Lowering it also shortens the existing ones. Changed by: owner.'
+          description: 'token_days is the maximum age of an API token or an assistant''s grant. Lowering it also shortens the existing tokens and grants. Changed by: owner.'
         key_export:
           type: boolean
           description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
@@ -4141,7 +4206,7 @@ components:
       properties:
         id:
           type: string
-          description: id has 16 hex digits, and also identifies the invite in the audit log.
+          description: id consists of 16 hex digits, and also identifies the invite in the audit log.
         role: {type: string, description: role is member or guest.}
         created_by: {type: string, pattern: '^[0-9a-f]{64}$'}
         expires_at: {type: integer, description: expires_at is in Unix seconds.}
@@ -4204,7 +4269,7 @@ components:
     Keys:
       properties:
         p256dh: {type: string, description: p256dh is an uncompressed P-256 point.}
-        auth: {type: string, description: auth has 16 bytes.}
+        auth: {type: string, description: auth is 16 bytes long.}
       type: object
       required: [p256dh, auth]
       description: Keys holds a subscription's encryption keys (RFC 8291), in base64url without padding.
@@ -4213,7 +4278,7 @@ components:
         name: {type: string, description: name is the device's own claim.}
         network:
           type: string
-          description: network is the device's IPv4 address or IPv6 prefix. same_network is true if it is also the caller's.
+          description: network is the device's IPv4 address or IPv6 prefix. same_network is true if the caller is in that network too.
         same_network: {type: boolean}
         recipient:
           type: string
@@ -4385,7 +4450,7 @@ components:
           description: owner is set for an agent. A hosted agent's profile has no attestation that would name its owner.
       type: object
       required: [pubkey, name, borrowed, from_provider]
-      description: Name is what to call a key.
+      description: Name is the display name of a key.
     NameList:
       properties: {names: {items: {$ref: '#/components/schemas/Name'}, type: array}}
       type: object
@@ -4396,7 +4461,7 @@ components:
         pubkeys:
           items: {type: string, pattern: '^[0-9a-f]{64}$'}
           type: array
-          description: pubkeys has at most 500 elements.
+          description: pubkeys contains at most 500 keys.
       type: object
       required: [pubkeys]
       description: NameLookup selects users.
@@ -4448,7 +4513,7 @@ components:
           description: redirect_uris use https, http on a loopback address, or an app's own scheme (RFC 8252).
       type: object
       required: [redirect_uris]
-      description: OAuthClient is what a client says about itself. Other fields of RFC 7591 are ignored.
+      description: OAuthClient is a client's registration metadata. Other fields of RFC 7591 are ignored.
     OAuthGrant:
       properties:
         access_token: {type: string}
@@ -4497,6 +4562,104 @@ components:
         - code_challenge_methods_supported
         - authorization_response_iss_parameter_supported
       description: OAuthMetadata is the document of RFC 8414, section 2.
+    OffboardMemberRequest:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        pubkeys:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: pubkeys has 1 to 20 keys. A replaced key stands for the person's current key.
+        reason:
+          type: string
+          description: reason appears in the moderation log and the list of bans. It has at most 1,024 bytes.
+        dry_run:
+          type: boolean
+          description: dry_run returns the consequences, and changes nothing.
+      type: object
+      required: [pubkeys]
+      description: OffboardMemberRequest selects the people to offboard from a community.
+    OffboardRequest:
+      properties:
+        pubkeys:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: pubkeys has 1 to 20 keys. A replaced key stands for the person's current key.
+        reason:
+          type: string
+          description: reason appears in the moderation log and the list of bans. It has at most 1,024 bytes.
+        dry_run:
+          type: boolean
+          description: dry_run returns the consequences, and changes nothing.
+      type: object
+      required: [pubkeys]
+      description: OffboardRequest selects the people to offboard.
+    OffboardedKey:
+      properties:
+        pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+        name:
+          type: string
+          description: name can be empty. role is empty for a key that is not a member, such as a key with a temporary ban.
+        role: {type: string}
+      type: object
+      required: [pubkey, name, role]
+      description: OffboardedKey describes a key that an Offboarding concerns.
+    Offboarding:
+      properties:
+        people:
+          items: {$ref: '#/components/schemas/OffboardedKey'}
+          type: array
+          description: people holds the current keys of the people, with the roles that they had.
+        revoked:
+          items: {type: string}
+          type: array
+          description: revoked names the kinds of things that stop acting for the people, such as "webhooks". It is the same for everyone, and does not say which of them a person has.
+        admitted:
+          items: {$ref: '#/components/schemas/OffboardedKey'}
+          type: array
+          description: admitted holds the members whom the people or their agents added, invited or gave a role, moderators first. These members keep their access, unless the request names them too.
+        orphans:
+          items: {$ref: '#/components/schemas/Orphan'}
+          type: array
+          description: orphans holds what loses its owner.
+        truncated:
+          type: boolean
+          description: truncated is true if admitted or orphans was cut at 1,000 elements.
+      type: object
+      required: [people, revoked, admitted, orphans, truncated]
+      description: Offboarding lists the consequences of offboarding people. It omits the private channels that the caller cannot read, and everything in them.
+    OperatorKeyChange:
+      properties:
+        removed:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: removed is the former operator key, if the call has removed it.
+        founder:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: founder is the owner for whom the community was created, if the relay has no record that this is an operator key. A key that was replaced before version 0.6.0 first started has no such record.
+      type: object
+      description: OperatorKeyChange is the result of SetOperatorKey.
+    Orphan:
+      properties:
+        type:
+          type: string
+          description: type is agent, channel, repository, webhook or workflow.
+        id:
+          type: string
+          description: id is an agent's public key, a repository's name, or the id of a channel, webhook or workflow.
+        name: {type: string}
+        channel_name:
+          type: string
+          description: channel_name is the name of the channel of a repository, webhook or workflow.
+        successor:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: successor is the next owner of a channel. It is absent if nobody can inherit the channel.
+        successor_name: {type: string}
+      type: object
+      required: [type, id, name]
+      description: Orphan is something whose owner is offboarded.
     OwnedCommunities:
       properties:
         owner_pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
@@ -4552,7 +4715,7 @@ components:
         people: {items: {$ref: '#/components/schemas/Person'}, type: array}
         next:
           type: string
-          description: next is the value of the "after" parameter for the next page, or "" on the last one.
+          description: next is the value of the "after" parameter for the next page, or "" on the last page.
       type: object
       required: [people]
       description: People is one page of a community's people, ordered by ID.
@@ -4572,7 +4735,7 @@ components:
           description: active is false for a person who was deactivated through SCIM.
         access_until:
           type: integer
-          description: access_until is when the lease ends, in Unix seconds, or 0 if it has ended.
+          description: access_until is when the lease expires, in Unix seconds, or 0 if it has expired.
         renews:
           type: boolean
           description: renews is true if the relay has a refresh token with which to extend the lease.
@@ -4581,7 +4744,7 @@ components:
       description: Person is an account that has signed in.
     PolicyAcceptance:
       properties:
-        code: {type: string, description: code is the invite's.}
+        code: {type: string, description: code is the invite's code.}
         policy_version: {type: string}
         age_confirmed: {type: boolean}
       type: object
@@ -4602,7 +4765,7 @@ components:
         channels:
           additionalProperties: {$ref: '#/components/schemas/NotificationLevel'}
           type: object
-          description: channels has the levels that are not Default, by channel ID.
+          description: channels contains the notification levels that are not Default, by channel ID.
         keywords:
           items: {type: string}
           type: array
@@ -4645,7 +4808,7 @@ components:
           description: client_id can change only with the operator's approval once the issuer has accounts here. See the setting approved_client_id.
         client_secret:
           type: string
-          description: client_secret is never returned. Omit it to keep the current one, unless issuer or client_id changes.
+          description: client_secret is never returned. Omit it to keep the current secret, unless issuer or client_id changes.
         scopes:
           items: {type: string}
           type: array
@@ -4686,7 +4849,7 @@ components:
         exempt_key:
           type: string
           pattern: ^[0-9a-f]{64}$
-          description: exempt_key is an owner's key for emergencies, which never depends on the provider. The default is the current one, or else the caller's. It is optional with owner_groups or owner_emails.
+          description: exempt_key is an owner's key for emergencies, which never depends on the provider. The default is the current emergency key, or else the caller's key. It is optional with owner_groups or owner_emails.
       type: object
       required:
         - issuer
@@ -4738,7 +4901,7 @@ components:
         keys: {$ref: '#/components/schemas/Keys'}
       type: object
       required: [name, endpoint, keys]
-      description: PushSubscription registers a device. Endpoint and Keys are those of the Push API's PushSubscription.
+      description: PushSubscription registers a device. Endpoint and Keys match the fields of the Push API's PushSubscription.
     QuietHours:
       properties:
         start:
@@ -4795,6 +4958,32 @@ components:
       type: object
       required: [events]
       description: ReindexStarted describes a rebuild that was just requested.
+    ReinstateRequest:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        person:
+          type: string
+          description: person is a public key, or names a company account by its verified email address, its ID, or its SCIM userName or externalId.
+      type: object
+      required: [person]
+      description: ReinstateRequest selects a person in a community.
+    Reinstatement:
+      properties:
+        pubkey:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: pubkey is absent if the person's account has no key. Their next sign-in then gives it one.
+        unbanned:
+          type: boolean
+          description: unbanned is true if the key was banned, and reactivated if the account was deactivated.
+        reactivated: {type: boolean}
+        key_detached:
+          type: boolean
+          description: 'key_detached is true if the account had a key that the person could not use: a replaced key, or a key that a moderator chose and that has never signed in.'
+      type: object
+      required: [unbanned, reactivated, key_detached]
+      description: Reinstatement says what ReinstateMember has changed. All fields but PubKey are false if nothing kept the person out.
     Released:
       properties:
         host: {type: string}
@@ -4821,7 +5010,7 @@ components:
       description: RemotePush describes a push to a Git host, as the harness has read it.
     RemoteUse:
       properties:
-        fingerprint: {type: string, description: fingerprint is the Turn's.}
+        fingerprint: {type: string, description: fingerprint repeats Turn.Fingerprint.}
         push:
           $ref: '#/components/schemas/RemotePush'
           description: push is absent for a fetch.
@@ -4932,7 +5121,7 @@ components:
         channels:
           additionalProperties: {type: integer}
           type: object
-          description: channels has the channels with their own period, by ID.
+          description: channels lists the channels with their own retention period, by ID.
         expired:
           $ref: '#/components/schemas/Expired'
           description: expired is set only in a preview.
@@ -5041,7 +5230,7 @@ components:
       properties:
         query:
           type: string
-          description: query has the syntax that search.md describes.
+          description: query uses the syntax that search.md describes.
         prefix: {type: boolean, description: prefix treats the last word as a prefix.}
         sort:
           type: string
@@ -5099,7 +5288,7 @@ components:
         default_channels:
           items: {type: string}
           type: array
-          description: 'default_channels has the IDs of up to 10 channels that new members join, except guests and agents. Each must be one that any member can join. Changed by: moderator.'
+          description: 'default_channels lists the IDs of up to 10 channels that new members join, except guests and agents. Any member must be able to join each channel. Changed by: moderator.'
         access:
           $ref: '#/components/schemas/Access'
           description: 'access says who can use the community. An owner chooses from allowed_access. Changed by: owner.'
@@ -5111,10 +5300,10 @@ components:
           description: 'agents is admit if a closed community admits its members'' agents (NIP-OA), or refuse. Changed by: owner.'
         session_days:
           type: integer
-          description: 'session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner.'
+          description: 'session_days is the maximum age of a session. Lowering it also shortens the existing sessions. Changed by: owner.'
         token_days:
           type: integer
-          description: 'token_days is the maximum age of an API token or an assistant''s grant. Lowering it also shortens the existing ones. Changed by: owner.'
+          description: 'token_days is the maximum age of an API token or an assistant''s grant. Lowering it also shortens the existing tokens and grants. Changed by: owner.'
         key_export:
           type: boolean
           description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
@@ -5186,7 +5375,7 @@ components:
         default_channels:
           items: {type: string}
           type: array
-          description: 'default_channels has the IDs of up to 10 channels that new members join, except guests and agents. Each must be one that any member can join. Changed by: moderator.'
+          description: 'default_channels lists the IDs of up to 10 channels that new members join, except guests and agents. Any member must be able to join each channel. Changed by: moderator.'
         access:
           $ref: '#/components/schemas/Access'
           description: 'access says who can use the community. An owner chooses from allowed_access. Changed by: owner.'
@@ -5198,10 +5387,10 @@ components:
           description: 'agents is admit if a closed community admits its members'' agents (NIP-OA), or refuse. Changed by: owner.'
         session_days:
           type: integer
-          description: 'session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner.'
+          description: 'session_days is the maximum age of a session. Lowering it also shortens the existing sessions. Changed by: owner.'
         token_days:
           type: integer
-          description: 'token_days is the maximum age of an API token or an assistant''s grant. Lowering it also shortens the existing ones. Changed by: owner.'
+          description: 'token_days is the maximum age of an API token or an assistant''s grant. Lowering it also shortens the existing tokens and grants. Changed by: owner.'
         key_export:
           type: boolean
           description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
@@ -5304,14 +5493,14 @@ components:
         user_info: {type: object}
         subject:
           type: string
-          description: subject, name, email, external_id and groups are what the relay takes from the claims. email is empty unless the provider has verified it.
+          description: subject, name, email, external_id and groups are the values that the relay takes from the claims. email is empty unless the provider has verified it.
         name: {type: string}
         email: {type: string}
         external_id: {type: string}
         groups: {items: {type: string}, type: array}
         role:
           type: string
-          description: role is what the settings give the account, or empty if they refuse it.
+          description: role is the role that the settings give the account, or empty if they refuse it.
         renews:
           type: boolean
           description: renews is true if a renewal has succeeded and gave the same role.
@@ -5417,7 +5606,7 @@ components:
           description: last_used_at is accurate to a minute. It is zero if the token was never used. A session counts as used when it opens a socket.
         parent:
           type: string
-          description: parent is the id of the session that made this credential, if one did. It may have ended since.
+          description: parent is the id of the session that created this credential, if any. That session may have expired or been revoked since.
         kind:
           type: string
           description: kind is session, token, assistant, runner or turn. An assistant chooses its own name, which is not verified.
@@ -5629,7 +5818,7 @@ components:
       properties:
         stop:
           type: boolean
-          description: stop is true if the turn has ended, for example because someone stopped it. The relay has then posted the reason, and the credential no longer works.
+          description: stop is true if the turn is over, for example because someone stopped it. The relay has then posted the reason, and the credential no longer works.
         waiting:
           type: boolean
           description: waiting is true while one of the turn's approvals is pending. The approval's deadline then replaces any timeout of the harness.
@@ -5735,7 +5924,7 @@ components:
           description: status is "pending", "in_progress", "completed" or "failed".
         output:
           type: string
-          description: output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out. The relay returns it only from GetTurnOutput.
+          description: output is the text that a tool call printed, or the change that it made. Beyond 2 KiB, its middle is left out. The relay returns it only from GetTurnOutput.
         by_harness:
           type: boolean
           description: by_harness is true for what the harness itself has seen, such as a push or a refusal. The agent's program chooses the text of all other steps.
@@ -5811,7 +6000,7 @@ components:
           description: total is the community's number of members. Only the first page of an unfiltered ListMembers has it.
         next:
           type: string
-          description: next is the cursor of the next page. It is absent on the last one.
+          description: next is the cursor of the next page. It is absent on the last page.
       type: object
       required: [users]
       description: UserPage is a page of people.

@@ -1,5 +1,6 @@
 import { expect } from "@playwright/test";
 import { seed } from "../demo/seed";
+import { Kind } from "../src/relay/events";
 import {
   button,
   chooseFromMenu,
@@ -86,4 +87,23 @@ test("an owner manages the sample workspace", async ({ owner, newPage }) => {
     await page.getByRole("button", { name: "Open navigation" }).click();
     await expect(page.getByRole("heading", { name: "Orchard" })).toBeVisible();
   });
+});
+
+test("an owner offboards an admin and the admin's second key", async ({ owner, newPage }) => {
+  const ben = await owner.addMember("Ben", "", "admin");
+  await ben.addMember("Build bot");
+  await ben.addMember("Cy");
+  await ben.publish(Kind.CreateChannel, { h: "launch", name: "launch" });
+  const page = await openAs(await newPage(), owner);
+  await openAdmin(page, "Members");
+  await chooseFromMenu(button(page, "Manage Ben"), "Offboard");
+  const dialog = page.getByRole("dialog");
+  await expect(dialog.getByRole("listitem")).toHaveText([/Channel launch passes to/]);
+  await dialog.getByRole("checkbox", { name: /^Build bot/ }).check();
+  await submitDialog(page, "Offboard", { Reason: "Left the company" });
+
+  await openAdmin(page, "Moderation");
+  await page.getByText("Restricted").click();
+  await expect(page.getByRole("row", { name: "Left the company" })).toHaveCount(2);
+  await expect(page.getByRole("row", { name: "Cy" })).toHaveCount(0);
 });

@@ -52,6 +52,7 @@ var sanctionTableUsers = map[string][]string{
 		"services/ingest/internal/write/events.sqlUnfinishedVanished",
 	},
 	"lists sanctions for moderators": {
+		"services/ingest/internal/admin/offboarding.sqlAdmitted",
 		"services/search/internal/store.lists",
 		"services/search/internal/store.sqlRestrictions",
 	},

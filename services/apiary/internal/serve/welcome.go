@@ -35,6 +35,7 @@ func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
 			return err
 		}
 	}
+	change := p.setOperatorKey(ctx, ingest)
 	var ownerCode string
 	if p.cfg.OwnerLink {
 		invite, err := api.InviteOwner.Call(ctx, ingest, api.CommunityRef{Host: localHost})
@@ -48,7 +49,7 @@ func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
 	ready := command.Fields{
 		"url": url, "data": p.dir.Path(), "owner_invite": ownerCode,
 	}
-	banner := p.banner(services.Addr(), p.env.AdminAddr(), created, ownerCode)
+	banner := change + p.banner(services.Addr(), p.env.AdminAddr(), created, ownerCode)
 	return p.cmd.Print(ready, "%s", strings.TrimSuffix(banner, "\n"))
 }
 
@@ -81,6 +82,24 @@ func (p *process) createCommunity(ctx context.Context, ingest api.Client) (creat
 		return false, fmt.Errorf("create the community for %s: %s", localHost, fault.Message(err))
 	}
 	return out.Status == "created", nil
+}
+
+// setOperatorKey takes the default community from an operator key that has been replaced. It returns the lines
+// that tell the operator, if any. A failure does not stop the relay, whose other communities it does not concern.
+func (p *process) setOperatorKey(ctx context.Context, ingest api.Client) string {
+	in := api.MemberRef{CommunityRef: api.CommunityRef{Host: localHost}, PubKey: p.operator.key.PubKey().String()}
+	out, err := api.SetOperatorKey.Call(ctx, ingest, in)
+	switch {
+	case err != nil && fault.ReasonOf(err) != fault.NotFound:
+		p.cmd.Notef("an earlier operator key may still own %s: %s", localHost, fault.Message(err))
+	case !out.Removed.IsZero():
+		return fmt.Sprintf("The operator key has changed. Removed the earlier key %s from %q,\n"+
+			"and gave its role and channels to the current key.\n", out.Removed, localHost)
+	case !out.Founder.IsZero() && p.operator.created:
+		return fmt.Sprintf("The key %s owns %q. If it is an earlier operator key, add another owner and run:\n"+
+			"    %s community offboard %[2]s %[1]s\n", out.Founder, localHost, p.cmd.Program)
+	}
+	return ""
 }
 
 func (p *process) banner(addr, admin net.Addr, created bool, ownerCode string) string {

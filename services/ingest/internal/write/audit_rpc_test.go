@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/importer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/keytransfer"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/offboarding"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
@@ -69,6 +70,7 @@ var unaudited = map[string]string{
 	api.OAuthToken.Pattern:       "starts a session, which is audited like those of StartSession",
 	api.RegisterClient.Pattern:   "grants nothing",
 	api.GiveConsent.Pattern:      "is audited like CreateToken",
+	api.SetOperatorKey.Pattern:   "covered by TestServe_RemovesAReplacedOperatorKey",
 	api.KeepDelegation.Pattern:   "covered by e2e.TestDelegations",
 	api.RevokeGrant.Pattern:      "is audited like RevokeToken",
 	api.AcceptJoinPolicy.Pattern: "stateless",
@@ -102,6 +104,7 @@ func (r *recorder) mux() *httpapi.Mux {
 	r.Moderation.Handle(m)
 	(&credential.Server{DB: r.Events}).Handle(m)
 	(&retention.Server{DB: r.Events, Communities: r.Communities}).Handle(m)
+	(&offboarding.Server{DB: r.Events, Communities: r.Communities}).Handle(m)
 	(&settings.Server{DB: r.Events, Communities: r.Communities}).Handle(m)
 	(&communities.Server{
 		Store: r.Communities, Announce: func(context.Context, txn.Revocation) error { return nil }, WakePurge: func() {},
@@ -130,6 +133,7 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	ref := api.CommunityRef{Host: host}
 	bobHex := nostrtest.PubKey("bob").String()
 	member := api.MemberRef{CommunityRef: ref, PubKey: bobHex}
+	leaver := []nostr.PubKey{nostrtest.PubKey("leaver")}
 	owned := api.OwnedRef{CommunityRef: ref, AnyOwner: true}
 	owner, bob := storetest.Key("owner"), storetest.Key("bob")
 	f.CreateChannel("hidden")
@@ -194,6 +198,20 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 		{
 			operation(api.PutCommunityMember, api.MemberRequest{MemberRef: member, Role: "admin"}),
 			"operator", `member.role_changed pubkey:bob role=admin`,
+		},
+		{
+			operation(api.Offboard, api.OffboardRequest{PubKeys: leaver, Reason: secret}),
+			"owner", `user.offboarded pubkey:\w+`,
+		},
+		{
+			operation(api.OffboardMember, api.OffboardMemberRequest{
+				CommunityRef: ref, OffboardRequest: api.OffboardRequest{PubKeys: leaver},
+			}),
+			"operator", `user.offboarded pubkey:\w+`,
+		},
+		{
+			operation(api.ReinstateMember, api.ReinstateRequest{CommunityRef: ref, Person: bobHex}),
+			"operator", `user.reinstated pubkey:bob key_detached=false unbanned=false`,
 		},
 		{
 			operation(api.InviteOwner, ref),

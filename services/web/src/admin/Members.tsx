@@ -39,6 +39,7 @@ import { Approvals } from "./Approvals";
 import { durations } from "./durations";
 import { ImportedAuthors } from "./ImportedAuthors";
 import { Invites, openInvite } from "./Invites";
+import { openOffboard } from "./offboard";
 import { openReplaceKey, openTakeOver } from "./transfer";
 
 export function Members() {
@@ -156,6 +157,9 @@ function MemberMenu({ person }: { person: Profile }) {
         <Menu.Item data-tone="bad" onClick={() => confirmBan(person)}>
           Ban
         </Menu.Item>
+        <Menu.Item data-tone="bad" onClick={() => openOffboard(person.pubkey, person.name)}>
+          Offboard
+        </Menu.Item>
       </Menu.Dropdown>
     </Menu>
   );
@@ -187,7 +191,7 @@ function openTimeout({ name, pubkey }: Profile) {
 function confirmRemove({ name, pubkey }: Profile) {
   openForm({
     title: `Remove ${name}?`,
-    body: "They will leave all of their channels, but can join again with an invite.",
+    body: "They will leave all of their channels, but can join again. To keep them out, offboard them.",
     submit: "Remove",
     destructive: true,
     onSubmit: () => publish(Kind.RelayRemoveMember, [["p", pubkey]]),

@@ -13,6 +13,7 @@ import { formatDateTime, humanize } from "../ui/format";
 import { DataTable, Page } from "../ui/layout";
 import { Author, Name, Person } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
+import { openOffboard } from "./offboard";
 import { refreshOpenReports } from "./openReports";
 
 /** A report with the reported message and its latest edit, if the moderator can read them. */
@@ -175,7 +176,16 @@ function Restrictions() {
               return end ? formatDateTime(end) : "Never";
             },
             Reason: (row) => row.ban_reason ?? row.mute_reason,
-            Actions: (row) => <ActionButton action={() => lift(row)}>Lift</ActionButton>,
+            Actions: (row) => (
+              <Group gap="xs" wrap="nowrap">
+                <ActionButton action={() => lift(row)}>Lift</ActionButton>
+                {row.banned && (
+                  <Button size="xs" variant="default" onClick={() => openOffboard(row.pubkey, "this person")}>
+                    Offboard
+                  </Button>
+                )}
+              </Group>
+            ),
           }}
         />
       )}

@@ -71,6 +71,7 @@ export const commonActions = [
   "member.role_changed",
   "report.resolved",
   "user.banned",
+  "user.offboarded",
   "user.timed_out",
   "workflow.saved",
 ];

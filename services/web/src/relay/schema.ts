@@ -127,8 +127,8 @@ export interface paths {
         put: operations["UpdateAgent"];
         post?: never;
         /**
-         * Ends an agent for good
-         * @description Its owner and moderators may. Caller: member.
+         * Revokes an agent permanently
+         * @description The agent's owner and moderators may call it. Caller: member.
          */
         delete: operations["RevokeAgent"];
         options?: never;
@@ -146,8 +146,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Revokes an agent's runner credential and returns a new one
-         * @description Only its owner may. Caller: member.
+         * Revokes an agent's runner credential and returns a new credential
+         * @description Only the agent's owner may call it. Caller: member.
          */
         post: operations["ReplaceAgentToken"];
         delete?: never;
@@ -185,7 +185,7 @@ export interface paths {
         };
         /**
          * Lists a channel's owners, admins and other members, each in order of joining
-         * @description With q, it lists them by name. A hidden channel gets 404, as a missing one does. Caller: member.
+         * @description With q, it lists them by name. A hidden channel gets 404, as a missing channel does. Caller: member.
          */
         get: operations["ListChannelMembers"];
         put?: never;
@@ -313,7 +313,7 @@ export interface paths {
          * Creates a group
          * @description Only an owner can create one that has a claim. Caller: moderator. Maximum body: 4 KiB.
          */
-        post: operations["CreateGroup"];
+        post: operations["CreateChannel"];
         delete?: never;
         options?: never;
         head?: never;
@@ -670,12 +670,12 @@ export interface paths {
         get: operations["GetLogin"];
         /**
          * Lets the device act as the caller
-         * @description Its session ends no later than the caller's, and cannot approve other logins. Caller: member. Maximum body: 1 KiB.
+         * @description The device's session expires no later than the caller's session, and cannot approve other logins. Caller: member. Maximum body: 1 KiB.
          */
         put: operations["ApproveLogin"];
         post?: never;
         /**
-         * Ends a login that waits for approval
+         * Rejects a login that waits for approval
          * @description Caller: member.
          */
         delete: operations["DenyLogin"];
@@ -932,6 +932,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/offboard": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Bans people permanently, and revokes everything that acts for them
+         * @description The caller must outrank each person, so only OffboardMember can offboard an owner. Either all of the people are offboarded, or none is. Lifting a ban restores the person's membership, but not what was revoked. Repeating the call is harmless. Caller: moderator. Maximum body: 16 KiB.
+         */
+        post: operations["Offboard"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/read": {
         parameters: {
             query?: never;
@@ -1088,7 +1108,7 @@ export interface paths {
         post: operations["StartSession"];
         /**
          * Signs the calling session out
-         * @description Unlike RevokeToken, it keeps the API tokens, agents and sessions that this one made. Caller: any key.
+         * @description Unlike RevokeToken, it keeps the API tokens, agents and sessions that this session created. Caller: any key.
          */
         delete: operations["EndSession"];
         options?: never;
@@ -1506,7 +1526,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Posts the reply and ends the turn's credential
+         * Posts the reply and revokes the turn's credential
          * @description Repeating it has no effect. Caller: member. Maximum body: 512 KiB.
          */
         post: operations["FinishTurn"];
@@ -1566,7 +1586,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Ends a turn's lease without a reply, so that the next claim starts the turn again
+         * Releases a turn's lease without a reply, so that the next claim starts the turn again
          * @description Caller: member.
          */
         post: operations["ReleaseTurn"];
@@ -1587,7 +1607,7 @@ export interface paths {
         put?: never;
         /**
          * Asks whether a turn may fetch or push a repository on a Git host, which the harness has granted to the turn's channel
-         * @description The rules are those for the channel's own repositories. Once the turn may fetch, it ends if it loses that right, so the harness need not ask again. It must ask before each push, which the relay audits. Caller: member. Maximum body: 4 KiB.
+         * @description The rules for the channel's own repositories apply. Once the turn may fetch, the relay stops the turn if it loses that right, so the harness need not ask again. The harness must ask before each push, which the relay audits. Caller: member. Maximum body: 4 KiB.
          */
         post: operations["UseRemote"];
         delete?: never;
@@ -1644,7 +1664,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Lists everybody who has access and a name, including agents, by name
+         * Lists all users who have access and a name, including agents, by name
          * @description A guest finds only the users who share a channel with them. Caller: member.
          */
         get: operations["FindUsers"];
@@ -2254,7 +2274,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Ends the grant of the access or refresh token in the form's "token" (RFC 7009)
+         * Revokes the grant of the access or refresh token in the form's "token" (RFC 7009)
          * @description Caller: anyone. Maximum body: 8 KiB.
          */
         post: operations["RevokeGrant"];
@@ -2402,7 +2422,7 @@ export interface paths {
         get?: never;
         /**
          * Makes communities match a declaration, and creates those that are missing
-         * @description What it declares cannot be changed in any other way. It replaces the relay's previous declaration: what only that one had keeps its value, and can be changed again. Applying the same declaration twice changes nothing. Caller: operator. Maximum body: 1024 KiB.
+         * @description A declared setting cannot be changed in any other way. The declaration replaces the relay's previous declaration: a setting that is no longer declared keeps its value, and can be changed again. Applying the same declaration twice changes nothing. Caller: operator. Maximum body: 1024 KiB.
          */
         put: operations["ApplyDeclaration"];
         post?: never;
@@ -2440,7 +2460,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Returns a page of a community's events in commit order, including private ones and those that a legal hold has kept
+         * Returns a page of a community's events in commit order, including private events and the events that a legal hold has kept
          * @description Each call is audited. Caller: operator.
          */
         get: operations["ExportHold"];
@@ -2480,6 +2500,46 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/operator/communities/offboard": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Is Offboard for operators, who can offboard anyone
+         * @description Caller: operator. Maximum body: 128 KiB.
+         */
+        post: operations["OffboardMember"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/operator/communities/operator-key": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Names the all-in-one's current operator key
+         * @description If the community was created for another operator key, the current key takes over that key's role and channels, and that key is removed (ADR 177). Caller: operator. Maximum body: 128 KiB.
+         */
+        put: operations["SetOperatorKey"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/operator/communities/owner-invite": {
         parameters: {
             query?: never;
@@ -2490,7 +2550,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Creates a single-use invite for the owner role, and revokes the previous one
+         * Creates a single-use invite for the owner role, and revokes the previous owner invite
          * @description Caller: operator. Maximum body: 128 KiB.
          */
         post: operations["InviteOwner"];
@@ -2538,6 +2598,26 @@ export interface paths {
          * @description Caller: operator. Maximum body: 128 KiB.
          */
         post: operations["StartReindex"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/operator/communities/reinstate": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Lifts a person's ban and reactivates their company account
+         * @description It is the way back for an owner who is locked out. The person's former secrets and automations stay revoked. Caller: operator. Maximum body: 128 KiB.
+         */
+        post: operations["ReinstateMember"];
         delete?: never;
         options?: never;
         head?: never;
@@ -3222,7 +3302,7 @@ export interface components {
             host: components["schemas"]["AgentHost"];
             /** @description channels are the IDs of the agent's channels that the caller can see. */
             channels: string[];
-            /** @description fingerprints has 32 hex digits for each of channels, in the same order. Unlike a channel's name and ID, its fingerprint never passes to another channel, so a harness grants repositories by it. The last 16 digits change when the channel widens: it becomes open or stops requiring an invitation, or it is open and its community opens. */
+            /** @description fingerprints contains 32 hex digits for each of channels, in the same order. Unlike a channel's name and ID, its fingerprint never passes to another channel, so a harness grants repositories by it. The last 16 digits change when the channel becomes more visible: it becomes open or stops requiring an invitation, or it is open and its community opens. */
             fingerprints?: string[];
             /** @description waiting is the number of turns that have not started. */
             waiting: number;
@@ -3230,7 +3310,7 @@ export interface components {
             tokens_today: number;
             tokens_total: number;
         };
-        /** @description AgentHost is what a harness reports about itself. The relay cannot verify it. */
+        /** @description AgentHost is a harness's description of itself. The relay cannot verify it. */
         AgentHost: {
             /** @description program names the program that works on the turns, and its version, such as "codex 2.13.0". */
             program?: string;
@@ -3261,7 +3341,7 @@ export interface components {
             /** @description channels are the IDs of channels to add it to. The caller must be allowed to add members to each. */
             channels?: string[];
         };
-        /** @description AgentUpdate has an agent's new settings. */
+        /** @description AgentUpdate contains an agent's new settings. */
         AgentUpdate: {
             name: string;
             /** @description anyone lets every member who is not a guest prompt the agent. */
@@ -3291,7 +3371,7 @@ export interface components {
             /** @description status is created, updated, unchanged or undeclared. It is moved or deleted for a community that was skipped, because it is no longer here. */
             status: string;
         };
-        /** @description AppliedDeclaration has the declared communities in order, and then those that are no longer declared. */
+        /** @description AppliedDeclaration lists the declared communities in order, and then the communities that are no longer declared. */
         AppliedDeclaration: {
             communities: components["schemas"]["AppliedCommunity"][];
         };
@@ -3335,7 +3415,7 @@ export interface components {
         /** @description AttestRequest describes an attestation to sign. */
         AttestRequest: {
             agent: string;
-            /** @description conditions has the syntax of NIP-OA. */
+            /** @description conditions uses the syntax of NIP-OA. */
             conditions?: string;
         };
         /** @description Attested holds the tag with which an agent authenticates. */
@@ -3381,7 +3461,7 @@ export interface components {
         };
         /** @description AuditProof is an inclusion or consistency proof. */
         AuditProof: {
-            /** @description hashes have 32 bytes each. */
+            /** @description hashes are 32 bytes long each. */
             hashes: string[];
         };
         /** @description Availability describes a hostname. */
@@ -3414,7 +3494,7 @@ export interface components {
             ttl?: number;
             /** @description role is the caller's role in the channel. It is absent for a non-member. */
             role?: string;
-            /** @description member_count includes imported authors whom nobody has claimed. */
+            /** @description member_count includes unclaimed imported authors. */
             member_count: number;
             /** @description participants is set only for conversations. */
             participants?: string[];
@@ -3422,7 +3502,7 @@ export interface components {
         /** @description ChannelPage is a page of channels. */
         ChannelPage: {
             channels: components["schemas"]["Channel"][];
-            /** @description next is the cursor of the next page. It is absent on the last one. */
+            /** @description next is the cursor of the next page. It is absent on the last page. */
             next?: string;
         };
         /** @description Claim redeems an invite. */
@@ -3523,7 +3603,7 @@ export interface components {
         /** @description Commit is a Git commit. Whoever wrote it chose its author and time, and the relay does not verify them. Its texts show each invisible character as its code point, such as ⟨U+202E⟩. */
         Commit: {
             id: string;
-            /** @description parents has up to 16 IDs. */
+            /** @description parents lists up to 16 commit IDs. */
             parents: string[];
             /** @description author and email are cut to 256 bytes. */
             author: string;
@@ -3544,7 +3624,7 @@ export interface components {
         /** @description Community is an entry in the list of all communities. */
         Community: {
             community_id: string;
-            /** @description hosts has the primary hostname, and then the aliases in alphabetical order. */
+            /** @description hosts lists the primary hostname, and then the aliases in alphabetical order. */
             hosts?: string[];
             name: string;
             access: components["schemas"]["Access"];
@@ -3752,7 +3832,7 @@ export interface components {
             /** @description base is the ID of the commit that the change applies to. It is empty if head has no parent. */
             base: string;
             head: components["schemas"]["Commit"];
-            /** @description diverged is set if each of base and head has commits that the other lacks. The new versions of the files are then those of the merge, and can differ from Head's. */
+            /** @description diverged is set if each of base and head has commits that the other lacks. The new versions of the files then come from the merge, and can differ from the versions in head. */
             diverged?: boolean;
             /** @description review identifies head and the whole change, for MergeBranch. It is set if the query has a base and no Paths, and there is no conflict. */
             review?: string;
@@ -3834,7 +3914,7 @@ export interface components {
             title: string;
             /** @description warnings are short phrases, such as "Now executable", for what a reader of patch could miss: modes, links, submodules, invisible or look-alike characters, a guessed encoding, and a patch that is not shown. */
             warnings?: string[];
-            /** @description old_mode and new_mode are Git's file modes, such as 100644. old_mode is empty for an added file, and new_mode for a deleted one. */
+            /** @description old_mode and new_mode are Git's file modes, such as 100644. old_mode is empty for an added file, and new_mode for a deleted file. */
             old_mode?: string;
             new_mode?: string;
             /** @description patch holds the hunks of a unified diff, without file headers. Like title, it shows each invisible character as its code point, such as ⟨U+202E⟩. */
@@ -3933,7 +4013,7 @@ export interface components {
         /** @description HoldPage holds up to 1,000 records, or about 2 MiB. */
         HoldPage: {
             records: components["schemas"]["HoldRecord"][];
-            /** @description next continues the export. An empty page is the last one. */
+            /** @description next continues the export. An empty page marks the end of the export. */
             next: number;
         };
         /** @description HoldRecord is a signed event, and what the relay knows of it. */
@@ -3969,7 +4049,7 @@ export interface components {
             attachments?: string;
             /** @description hide_notification_text keeps message text out of push and email. They still name the author and the channel. Changed by: moderator. */
             hide_notification_text?: boolean;
-            /** @description default_channels has the IDs of up to 10 channels that new members join, except guests and agents. Each must be one that any member can join. Changed by: moderator. */
+            /** @description default_channels lists the IDs of up to 10 channels that new members join, except guests and agents. Any member must be able to join each channel. Changed by: moderator. */
             default_channels?: string[];
             /** @description access says who can use the community. An owner chooses from allowed_access. Changed by: owner. */
             access?: components["schemas"]["Access"];
@@ -3977,9 +4057,9 @@ export interface components {
             retention_days?: number;
             /** @description agents is admit if a closed community admits its members' agents (NIP-OA), or refuse. Changed by: owner. */
             agents?: string;
-            /** @description session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner. */
+            /** @description session_days is the maximum age of a session. Lowering it also shortens the existing sessions. Changed by: owner. */
             session_days?: number;
-            /** @description token_days is the maximum age of an API token or an assistant's grant. Lowering it also shortens the existing ones. Changed by: owner. */
+            /** @description token_days is the maximum age of an API token or an assistant's grant. Lowering it also shortens the existing tokens and grants. Changed by: owner. */
             token_days?: number;
             /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
             key_export?: boolean;
@@ -4014,7 +4094,7 @@ export interface components {
         };
         /** @description Invite is an invite that can still be claimed. */
         Invite: {
-            /** @description id has 16 hex digits, and also identifies the invite in the audit log. */
+            /** @description id consists of 16 hex digits, and also identifies the invite in the audit log. */
             id: string;
             /** @description role is member or guest. */
             role: string;
@@ -4066,14 +4146,14 @@ export interface components {
         Keys: {
             /** @description p256dh is an uncompressed P-256 point. */
             p256dh: string;
-            /** @description auth has 16 bytes. */
+            /** @description auth is 16 bytes long. */
             auth: string;
         };
         /** @description Login describes a device that asks to be signed in. */
         Login: {
             /** @description name is the device's own claim. */
             name: string;
-            /** @description network is the device's IPv4 address or IPv6 prefix. same_network is true if it is also the caller's. */
+            /** @description network is the device's IPv4 address or IPv6 prefix. same_network is true if the caller is in that network too. */
             network: string;
             same_network: boolean;
             /** @description recipient is the device's one-time key. */
@@ -4179,7 +4259,7 @@ export interface components {
             private_reason: string | null;
             matched_principal: string | null;
         };
-        /** @description Name is what to call a key. */
+        /** @description Name is the display name of a key. */
         Name: {
             pubkey: string;
             /** @description name is one line of at most 80 characters. */
@@ -4197,7 +4277,7 @@ export interface components {
         };
         /** @description NameLookup selects users. */
         NameLookup: {
-            /** @description pubkeys has at most 500 elements. */
+            /** @description pubkeys contains at most 500 keys. */
             pubkeys: string[];
         };
         /** @description NewInvite is an invite with its code, which the relay does not store. */
@@ -4231,7 +4311,7 @@ export interface components {
          * @enum {string}
          */
         NotificationLevel: "default" | "all" | "mentions" | "none";
-        /** @description OAuthClient is what a client says about itself. Other fields of RFC 7591 are ignored. */
+        /** @description OAuthClient is a client's registration metadata. Other fields of RFC 7591 are ignored. */
         OAuthClient: {
             client_name?: string;
             /** @description redirect_uris use https, http on a loopback address, or an app's own scheme (RFC 8252). */
@@ -4266,6 +4346,66 @@ export interface components {
             code_challenge_methods_supported: string[];
             /** @description authorization_response_iss_parameter_supported says that the redirect has the parameter iss (RFC 9207). */
             authorization_response_iss_parameter_supported: boolean;
+        };
+        /** @description OffboardMemberRequest selects the people to offboard from a community. */
+        OffboardMemberRequest: {
+            community_id?: string;
+            host?: string;
+            /** @description pubkeys has 1 to 20 keys. A replaced key stands for the person's current key. */
+            pubkeys: string[];
+            /** @description reason appears in the moderation log and the list of bans. It has at most 1,024 bytes. */
+            reason?: string;
+            /** @description dry_run returns the consequences, and changes nothing. */
+            dry_run?: boolean;
+        };
+        /** @description OffboardRequest selects the people to offboard. */
+        OffboardRequest: {
+            /** @description pubkeys has 1 to 20 keys. A replaced key stands for the person's current key. */
+            pubkeys: string[];
+            /** @description reason appears in the moderation log and the list of bans. It has at most 1,024 bytes. */
+            reason?: string;
+            /** @description dry_run returns the consequences, and changes nothing. */
+            dry_run?: boolean;
+        };
+        /** @description OffboardedKey describes a key that an Offboarding concerns. */
+        OffboardedKey: {
+            pubkey: string;
+            /** @description name can be empty. role is empty for a key that is not a member, such as a key with a temporary ban. */
+            name: string;
+            role: string;
+        };
+        /** @description Offboarding lists the consequences of offboarding people. It omits the private channels that the caller cannot read, and everything in them. */
+        Offboarding: {
+            /** @description people holds the current keys of the people, with the roles that they had. */
+            people: components["schemas"]["OffboardedKey"][];
+            /** @description revoked names the kinds of things that stop acting for the people, such as "webhooks". It is the same for everyone, and does not say which of them a person has. */
+            revoked: string[];
+            /** @description admitted holds the members whom the people or their agents added, invited or gave a role, moderators first. These members keep their access, unless the request names them too. */
+            admitted: components["schemas"]["OffboardedKey"][];
+            /** @description orphans holds what loses its owner. */
+            orphans: components["schemas"]["Orphan"][];
+            /** @description truncated is true if admitted or orphans was cut at 1,000 elements. */
+            truncated: boolean;
+        };
+        /** @description OperatorKeyChange is the result of SetOperatorKey. */
+        OperatorKeyChange: {
+            /** @description removed is the former operator key, if the call has removed it. */
+            removed?: string;
+            /** @description founder is the owner for whom the community was created, if the relay has no record that this is an operator key. A key that was replaced before version 0.6.0 first started has no such record. */
+            founder?: string;
+        };
+        /** @description Orphan is something whose owner is offboarded. */
+        Orphan: {
+            /** @description type is agent, channel, repository, webhook or workflow. */
+            type: string;
+            /** @description id is an agent's public key, a repository's name, or the id of a channel, webhook or workflow. */
+            id: string;
+            name: string;
+            /** @description channel_name is the name of the channel of a repository, webhook or workflow. */
+            channel_name?: string;
+            /** @description successor is the next owner of a channel. It is absent if nobody can inherit the channel. */
+            successor?: string;
+            successor_name?: string;
         };
         /** @description OwnedCommunities lists the communities of one owner, except those that are being deleted. */
         OwnedCommunities: {
@@ -4311,7 +4451,7 @@ export interface components {
         /** @description People is one page of a community's people, ordered by ID. */
         People: {
             people: components["schemas"]["Person"][];
-            /** @description next is the value of the "after" parameter for the next page, or "" on the last one. */
+            /** @description next is the value of the "after" parameter for the next page, or "" on the last page. */
             next?: string;
         };
         /** @description Person is an account that has signed in. */
@@ -4325,14 +4465,14 @@ export interface components {
             escrowed: boolean;
             /** @description active is false for a person who was deactivated through SCIM. */
             active: boolean;
-            /** @description access_until is when the lease ends, in Unix seconds, or 0 if it has ended. */
+            /** @description access_until is when the lease expires, in Unix seconds, or 0 if it has expired. */
             access_until: number;
             /** @description renews is true if the relay has a refresh token with which to extend the lease. */
             renews: boolean;
         };
         /** @description PolicyAcceptance is a user's consent to a version of the join policy. */
         PolicyAcceptance: {
-            /** @description code is the invite's. */
+            /** @description code is the invite's code. */
             code: string;
             policy_version: string;
             age_confirmed?: boolean;
@@ -4347,7 +4487,7 @@ export interface components {
         };
         /** @description Preferences holds a user's choices for all of their devices and their email. */
         Preferences: {
-            /** @description channels has the levels that are not Default, by channel ID. */
+            /** @description channels contains the notification levels that are not Default, by channel ID. */
             channels: {
                 [key: string]: components["schemas"]["NotificationLevel"];
             };
@@ -4380,7 +4520,7 @@ export interface components {
             issuer: string;
             /** @description client_id can change only with the operator's approval once the issuer has accounts here. See the setting approved_client_id. */
             client_id: string;
-            /** @description client_secret is never returned. Omit it to keep the current one, unless issuer or client_id changes. */
+            /** @description client_secret is never returned. Omit it to keep the current secret, unless issuer or client_id changes. */
             client_secret?: string;
             /** @description scopes are requested in addition to openid. The default is profile, email and offline_access. */
             scopes: string[];
@@ -4405,7 +4545,7 @@ export interface components {
             required: boolean;
             /** @description forbid_escrow makes everyone link a key of their own. */
             forbid_escrow: boolean;
-            /** @description exempt_key is an owner's key for emergencies, which never depends on the provider. The default is the current one, or else the caller's. It is optional with owner_groups or owner_emails. */
+            /** @description exempt_key is an owner's key for emergencies, which never depends on the provider. The default is the current emergency key, or else the caller's key. It is optional with owner_groups or owner_emails. */
             exempt_key?: string;
         };
         /** @description Provisioning is the state of a community's SCIM service. */
@@ -4430,7 +4570,7 @@ export interface components {
             /** @description repository is the repository's name. */
             repository: string;
         };
-        /** @description PushSubscription registers a device. Endpoint and Keys are those of the Push API's PushSubscription. */
+        /** @description PushSubscription registers a device. Endpoint and Keys match the fields of the Push API's PushSubscription. */
         PushSubscription: {
             name: string;
             endpoint: string;
@@ -4474,6 +4614,23 @@ export interface components {
             /** @description events is the number of events to scan, or 0 if counting them took too long. */
             events: number;
         };
+        /** @description ReinstateRequest selects a person in a community. */
+        ReinstateRequest: {
+            community_id?: string;
+            host?: string;
+            /** @description person is a public key, or names a company account by its verified email address, its ID, or its SCIM userName or externalId. */
+            person: string;
+        };
+        /** @description Reinstatement says what ReinstateMember has changed. All fields but PubKey are false if nothing kept the person out. */
+        Reinstatement: {
+            /** @description pubkey is absent if the person's account has no key. Their next sign-in then gives it one. */
+            pubkey?: string;
+            /** @description unbanned is true if the key was banned, and reactivated if the account was deactivated. */
+            unbanned: boolean;
+            reactivated: boolean;
+            /** @description key_detached is true if the account had a key that the person could not use: a replaced key, or a key that a moderator chose and that has never signed in. */
+            key_detached: boolean;
+        };
         /** @description Released is the result of releasing a hostname. */
         Released: {
             host: string;
@@ -4492,7 +4649,7 @@ export interface components {
         };
         /** @description RemoteUse describes a turn's use of a repository on a Git host. */
         RemoteUse: {
-            /** @description fingerprint is the Turn's. */
+            /** @description fingerprint repeats Turn.Fingerprint. */
             fingerprint: string;
             /** @description push is absent for a fetch. */
             push?: components["schemas"]["RemotePush"];
@@ -4558,7 +4715,7 @@ export interface components {
         /** @description Retention holds periods in days. 0 means forever. */
         Retention: {
             days: number;
-            /** @description channels has the channels with their own period, by ID. */
+            /** @description channels lists the channels with their own retention period, by ID. */
             channels: {
                 [key: string]: number;
             };
@@ -4629,7 +4786,7 @@ export interface components {
         };
         /** @description SearchRequest selects a page of matches. */
         SearchRequest: {
-            /** @description query has the syntax that search.md describes. */
+            /** @description query uses the syntax that search.md describes. */
             query: string;
             /** @description prefix treats the last word as a prefix. */
             prefix?: boolean;
@@ -4671,7 +4828,7 @@ export interface components {
             attachments?: string;
             /** @description hide_notification_text keeps message text out of push and email. They still name the author and the channel. Changed by: moderator. */
             hide_notification_text?: boolean;
-            /** @description default_channels has the IDs of up to 10 channels that new members join, except guests and agents. Each must be one that any member can join. Changed by: moderator. */
+            /** @description default_channels lists the IDs of up to 10 channels that new members join, except guests and agents. Any member must be able to join each channel. Changed by: moderator. */
             default_channels?: string[];
             /** @description access says who can use the community. An owner chooses from allowed_access. Changed by: owner. */
             access?: components["schemas"]["Access"];
@@ -4679,9 +4836,9 @@ export interface components {
             retention_days?: number;
             /** @description agents is admit if a closed community admits its members' agents (NIP-OA), or refuse. Changed by: owner. */
             agents?: string;
-            /** @description session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner. */
+            /** @description session_days is the maximum age of a session. Lowering it also shortens the existing sessions. Changed by: owner. */
             session_days?: number;
-            /** @description token_days is the maximum age of an API token or an assistant's grant. Lowering it also shortens the existing ones. Changed by: owner. */
+            /** @description token_days is the maximum age of an API token or an assistant's grant. Lowering it also shortens the existing tokens and grants. Changed by: owner. */
             token_days?: number;
             /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
             key_export?: boolean;
@@ -4728,7 +4885,7 @@ export interface components {
             attachments?: string;
             /** @description hide_notification_text keeps message text out of push and email. They still name the author and the channel. Changed by: moderator. */
             hide_notification_text?: boolean;
-            /** @description default_channels has the IDs of up to 10 channels that new members join, except guests and agents. Each must be one that any member can join. Changed by: moderator. */
+            /** @description default_channels lists the IDs of up to 10 channels that new members join, except guests and agents. Any member must be able to join each channel. Changed by: moderator. */
             default_channels?: string[];
             /** @description access says who can use the community. An owner chooses from allowed_access. Changed by: owner. */
             access?: components["schemas"]["Access"];
@@ -4736,9 +4893,9 @@ export interface components {
             retention_days?: number;
             /** @description agents is admit if a closed community admits its members' agents (NIP-OA), or refuse. Changed by: owner. */
             agents?: string;
-            /** @description session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner. */
+            /** @description session_days is the maximum age of a session. Lowering it also shortens the existing sessions. Changed by: owner. */
             session_days?: number;
-            /** @description token_days is the maximum age of an API token or an assistant's grant. Lowering it also shortens the existing ones. Changed by: owner. */
+            /** @description token_days is the maximum age of an API token or an assistant's grant. Lowering it also shortens the existing tokens and grants. Changed by: owner. */
             token_days?: number;
             /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
             key_export?: boolean;
@@ -4806,13 +4963,13 @@ export interface components {
             /** @description id_token and user_info are the provider's claims. user_info is absent if it was not needed or failed. */
             id_token?: Record<string, unknown>;
             user_info?: Record<string, unknown>;
-            /** @description subject, name, email, external_id and groups are what the relay takes from the claims. email is empty unless the provider has verified it. */
+            /** @description subject, name, email, external_id and groups are the values that the relay takes from the claims. email is empty unless the provider has verified it. */
             subject: string;
             name: string;
             email: string;
             external_id: string;
             groups?: string[];
-            /** @description role is what the settings give the account, or empty if they refuse it. */
+            /** @description role is the role that the settings give the account, or empty if they refuse it. */
             role: string;
             /** @description renews is true if a renewal has succeeded and gave the same role. */
             renews: boolean;
@@ -4891,7 +5048,7 @@ export interface components {
             expires_at: number;
             /** @description last_used_at is accurate to a minute. It is zero if the token was never used. A session counts as used when it opens a socket. */
             last_used_at?: number;
-            /** @description parent is the id of the session that made this credential, if one did. It may have ended since. */
+            /** @description parent is the id of the session that created this credential, if any. That session may have expired or been revoked since. */
             parent?: string;
             /** @description kind is session, token, assistant, runner or turn. An assistant chooses its own name, which is not verified. */
             kind: string;
@@ -5031,7 +5188,7 @@ export interface components {
         };
         /** @description TurnOrder tells a harness whether to go on. */
         TurnOrder: {
-            /** @description stop is true if the turn has ended, for example because someone stopped it. The relay has then posted the reason, and the credential no longer works. */
+            /** @description stop is true if the turn is over, for example because someone stopped it. The relay has then posted the reason, and the credential no longer works. */
             stop: boolean;
             /** @description waiting is true while one of the turn's approvals is pending. The approval's deadline then replaces any timeout of the harness. */
             waiting?: boolean;
@@ -5107,7 +5264,7 @@ export interface components {
             title: string;
             /** @description status is "pending", "in_progress", "completed" or "failed". */
             status: string;
-            /** @description output is what a tool call printed or changed. Beyond 2 KiB, its middle is left out. The relay returns it only from GetTurnOutput. */
+            /** @description output is the text that a tool call printed, or the change that it made. Beyond 2 KiB, its middle is left out. The relay returns it only from GetTurnOutput. */
             output?: string;
             /** @description by_harness is true for what the harness itself has seen, such as a push or a refusal. The agent's program chooses the text of all other steps. */
             by_harness?: boolean;
@@ -5157,7 +5314,7 @@ export interface components {
             users: components["schemas"]["User"][];
             /** @description total is the community's number of members. Only the first page of an unfiltered ListMembers has it. */
             total?: number;
-            /** @description next is the cursor of the next page. It is absent on the last one. */
+            /** @description next is the cursor of the next page. It is absent on the last page. */
             next?: string;
         };
         /** @description Validation lists the first problem of a definition, if it has one. */
@@ -5329,6 +5486,12 @@ export type NotificationLevel = components['schemas']['NotificationLevel'];
 export type OAuthClient = components['schemas']['OAuthClient'];
 export type OAuthGrant = components['schemas']['OAuthGrant'];
 export type OAuthMetadata = components['schemas']['OAuthMetadata'];
+export type OffboardMemberRequest = components['schemas']['OffboardMemberRequest'];
+export type OffboardRequest = components['schemas']['OffboardRequest'];
+export type OffboardedKey = components['schemas']['OffboardedKey'];
+export type Offboarding = components['schemas']['Offboarding'];
+export type OperatorKeyChange = components['schemas']['OperatorKeyChange'];
+export type Orphan = components['schemas']['Orphan'];
 export type OwnedCommunities = components['schemas']['OwnedCommunities'];
 export type OwnedCommunity = components['schemas']['OwnedCommunity'];
 export type OwnedRef = components['schemas']['OwnedRef'];
@@ -5353,6 +5516,8 @@ export type ReadUpdate = components['schemas']['ReadUpdate'];
 export type RegisteredClient = components['schemas']['RegisteredClient'];
 export type ReindexProgress = components['schemas']['ReindexProgress'];
 export type ReindexStarted = components['schemas']['ReindexStarted'];
+export type ReinstateRequest = components['schemas']['ReinstateRequest'];
+export type Reinstatement = components['schemas']['Reinstatement'];
 export type Released = components['schemas']['Released'];
 export type RemotePush = components['schemas']['RemotePush'];
 export type RemoteUse = components['schemas']['RemoteUse'];
@@ -5537,7 +5702,7 @@ export interface operations {
     ListAgents: {
         parameters: {
             query?: {
-                /** @description all lists the whole community's. It requires a moderator. */
+                /** @description all lists all agents of the community. It requires a moderator. */
                 all?: boolean;
             };
             header?: never;
@@ -5865,7 +6030,7 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
-    CreateGroup: {
+    CreateChannel: {
         parameters: {
             query?: never;
             header?: never;
@@ -6041,7 +6206,7 @@ export interface operations {
             query?: never;
             header?: never;
             path: {
-                /** @description prefix has at least 8 lowercase hex digits. */
+                /** @description prefix consists of at least 8 lowercase hex digits. */
                 prefix: string;
             };
             cookie?: never;
@@ -6774,6 +6939,31 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["NotificationAccount"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    Offboard: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OffboardRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Offboarding"];
                 };
             };
             default: components["responses"]["Error"];
@@ -7527,7 +7717,7 @@ export interface operations {
             query?: never;
             header?: never;
             path: {
-                /** @description id is a TurnApproval's, or the id of an event that the relay holds for approval. */
+                /** @description id is the id of a TurnApproval, or the id of an event that the relay holds for approval. */
                 id: string;
             };
             cookie?: never;
@@ -8917,6 +9107,56 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
+    OffboardMember: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OffboardMemberRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Offboarding"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    SetOperatorKey: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MemberRef"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OperatorKeyChange"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
     InviteOwner: {
         parameters: {
             query?: never;
@@ -9010,6 +9250,31 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ReindexStarted"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ReinstateMember: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ReinstateRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Reinstatement"];
                 };
             };
             default: components["responses"]["Error"];

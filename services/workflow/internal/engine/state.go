@@ -19,7 +19,8 @@ var sqlSuspend = stmt.Query2[uuid.UUID, bool, bool](`
 UPDATE workflow.definitions SET suspended = $2 WHERE key = $1 RETURNING workflow.is_revoked(community_id, made_by)`)
 
 var errMakerRevoked = fault.New(fault.Restricted,
-	"the session that saved this workflow was revoked; its owner can keep it under Sessions, or save it again")
+	"the session that saved this workflow was revoked, or its owner was removed; "+
+		"its owner can keep it under Sessions, or save it again")
 
 // State returns what the workflow's definition does not show.
 func (h *History) State(ctx context.Context) (api.WorkflowState, error) {

@@ -30,11 +30,15 @@ const (
 	// maxLead is how far a message's created_at can be ahead of the clock, in seconds. Clients sort by
 	// created_at, so the messages of a short burst need distinct seconds to appear in order.
 	maxLead = 3
-	// publishTimeout limits how long a webhook's row stays locked.
+	// publishTimeout limits how long a webhook stays locked.
 	publishTimeout = 5 * time.Second
 )
 
-var sqlLockHook = stmt.Query1[uuid.UUID, bool](`SELECT true FROM workflow.webhooks WHERE id = $1 FOR NO KEY UPDATE`)
+// sqlLockHook serializes a webhook's messages, and makes its deletion wait for them. The row lock must allow
+// updates: ingest suspends a webhook under the community lock, for which the holder's message may be waiting.
+var sqlLockHook = stmt.Query1[uuid.UUID, bool](`
+SELECT true FROM workflow.webhooks w, pg_advisory_xact_lock(hashtext('workflow.webhook'), hashtext($1::uuid::text))
+WHERE w.id = $1 FOR KEY SHARE OF w`)
 
 type reserveArgs struct {
 	ID      uuid.UUID
@@ -151,7 +155,7 @@ func (s *Service) attempt(ctx context.Context, d delivery) (posted bool, err err
 	return posted, err
 }
 
-// withLock calls fn in a transaction that has locked the webhook's row.
+// withLock calls fn in a transaction that has locked the webhook.
 func (s *Service) withLock(ctx context.Context, h *hook, fn func(pgx.Tx) error) error {
 	return postgres.InTx(ctx, s.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		if _, err := sqlLockHook(h.ID).One(ctx, tx); errors.Is(err, pgx.ErrNoRows) {

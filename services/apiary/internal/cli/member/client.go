@@ -56,6 +56,7 @@ type Client struct {
 	Leave     leaveCmd         `cmd:"" help:"Leave the community."`
 	Role      roleCmd          `cmd:"" help:"Change a member's role in the community."`
 	Identity  identityCommands `cmd:"" help:"Replace lost keys, and assign imported authors to members."`
+	Offboard  offboardCmd      `cmd:"" help:"Ban a person who is leaving, and revoke all that acts for them. Shows the consequences first."`
 	Ban       banCmd           `cmd:"" help:"Ban a user from the community."`
 	Unban     unbanCmd         `cmd:"" help:"Lift a ban."`
 	Timeout   timeoutCmd       `cmd:"" help:"Temporarily prevent a user from posting."`

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
@@ -48,6 +49,24 @@ type unbanCmd struct {
 
 func (c *unbanCmd) Run(ctx context.Context, env command.Env) error {
 	return c.execute(ctx, env, sdk.Unban(c.User.Key, c.Reason), "unbanned %s", c.User.Text)
+}
+
+type offboardCmd struct {
+	command.RequestFlags  `embed:""`
+	command.OffboardFlags `embed:""`
+	Users                 []command.User `arg:"" help:"Names or public keys of up to 20 people."`
+}
+
+func (c *offboardCmd) Run(ctx context.Context, env command.Env) error {
+	var out api.Offboarding
+	err := c.Do(ctx, env, "offboard", func(ctx context.Context, relay *sdk.Client) (err error) {
+		out, err = api.Offboard.Call(ctx, relay, c.Request(command.UserKeys(c.Users)))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return c.Report(env, out)
 }
 
 type timeoutCmd struct {

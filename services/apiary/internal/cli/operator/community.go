@@ -38,6 +38,8 @@ type Community struct {
 	InviteOwner  inviteOwnerCmd  `cmd:"" help:"Print a single-use invite code that makes its holder an owner."`
 	MemberAdd    memberAddCmd    `cmd:"" help:"Add a member or change a member's role."`
 	MemberRemove memberRemoveCmd `cmd:"" help:"Remove a member, effective immediately."`
+	Offboard     offboardCmd     `cmd:"" help:"Ban a person who is leaving, even an owner, and revoke all that acts for them. Shows the consequences first."`
+	Reinstate    reinstateCmd    `cmd:"" help:"Let a banned or deactivated person return, such as an owner who is locked out."`
 }
 
 // communityFlags are shared by the commands whose first argument is an existing community.

@@ -57,5 +57,6 @@ func revokeAgents(ctx context.Context, tx *txn.Tx) error {
 		}
 		tx.Audit(audit.AgentRevoked, audit.User(agent.Key))
 	}
+	tx.Effects.RevokedAgents = nil
 	return nil
 }

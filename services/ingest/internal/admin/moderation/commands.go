@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -19,10 +20,7 @@ import (
 var sqlUntimeout = stmt.Exec2[tenant.ID, nostr.PubKey](`
 DELETE FROM ingest.timeouts WHERE community_id = $1 AND pubkey = $2`)
 
-const (
-	maxReasonBytes = 1024
-	maxTimeout     = 365 * 24 * time.Hour
-)
+const maxTimeout = 365 * 24 * time.Hour
 
 // Sanction is the payload of the ban (kind 9040), unban (9041), timeout (9042) and untimeout (9043)
 // commands. Lifting a sanction that does not exist succeeds.
@@ -111,8 +109,8 @@ func parseTimeout(ve *policy.ValidatedEvent) (*Sanction, policy.Verdict) {
 
 func parseReason(ve *policy.ValidatedEvent) (string, policy.Verdict) {
 	reason, _ := ve.Event.Tags.First("reason")
-	if len(reason) > maxReasonBytes || strings.ContainsRune(reason, 0) {
-		return "", policy.Invalid(fmt.Sprintf("reason must be text of at most %d bytes", maxReasonBytes))
+	if len(reason) > api.MaxReasonBytes || strings.ContainsRune(reason, 0) {
+		return "", policy.Invalid(fmt.Sprintf("reason must be text of at most %d bytes", api.MaxReasonBytes))
 	}
 	return reason, policy.Verdict{}
 }
@@ -141,8 +139,8 @@ func executeUnban(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict,
 	if v, err := authorize(ctx, tx, s.Target); err != nil || !v.Accepted() {
 		return v, err
 	}
-	if err := unban(ctx, tx, s.Target); err != nil {
-		return policy.Verdict{}, err
+	if v, err := unban(ctx, tx, s.Target); err != nil || !v.Accepted() {
+		return v, err
 	}
 	return policy.Verdict{}, s.log(ctx, tx, modlog.Unban)
 }

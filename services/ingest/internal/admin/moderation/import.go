@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -48,7 +49,7 @@ func Import(ctx context.Context, tx *txn.Tx, s Imported) error {
 	if !bySource && (decidedBy != nil || s.Lifted) {
 		return nil
 	}
-	s.Reason = strings.ToValidUTF8(s.Reason[:min(len(s.Reason), maxReasonBytes)], "")
+	s.Reason = strings.ToValidUTF8(s.Reason[:min(len(s.Reason), api.MaxReasonBytes)], "")
 	operator := tx.Actor
 	tx.Actor = s.Source[0]
 	defer func() { tx.Actor = operator }()
@@ -61,8 +62,11 @@ func Import(ctx context.Context, tx *txn.Tx, s Imported) error {
 		tx.Audit(audit.UserTimedOut, object)
 		return timeOut(ctx, tx, &s.Sanction)
 	case s.Lifted:
-		tx.Audit(audit.UserUnbanned, object)
-		return unban(ctx, tx, s.Target)
+		v, err := unban(ctx, tx, s.Target)
+		if v.Accepted() {
+			tx.Audit(audit.UserUnbanned, object)
+		}
+		return err
 	}
 	tx.Audit(audit.UserBanned, object)
 	return ban(ctx, tx, &s.Sanction)

@@ -173,7 +173,7 @@ func BanPubKey(pubkey nostr.PubKey) Change {
 	}
 }
 
-// UnbanPubKey lifts a user's ban. It does not restore membership.
+// UnbanPubKey lifts a user's ban, and restores the memberships that it ended.
 func UnbanPubKey(pubkey nostr.PubKey) Change {
 	return Change{
 		entry:  modlog.Entry{Action: modlog.Unban, PubKey: pubkey[:]},
@@ -183,7 +183,7 @@ func UnbanPubKey(pubkey nostr.PubKey) Change {
 			if err != nil {
 				return err
 			}
-			return unban(ctx, tx.Tx, target)
+			return asError(unban(ctx, tx.Tx, target))
 		},
 	}
 }
@@ -195,7 +195,7 @@ func AllowPubKey(pubkey nostr.PubKey) Change {
 		entry:  modlog.Entry{Action: modlog.Allow, PubKey: pubkey[:]},
 		action: audit.UserAllowed, object: audit.User(pubkey),
 		apply: func(ctx context.Context, tx *changeTx) error {
-			if err := unban(ctx, tx.Tx, pubkey); err != nil {
+			if err := asError(unban(ctx, tx.Tx, pubkey)); err != nil {
 				return err
 			}
 			role, err := tx.Role(ctx, pubkey)

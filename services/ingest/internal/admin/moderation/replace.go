@@ -15,7 +15,7 @@ import (
 
 // sqlSanctions returns a Sanctions.
 var sqlSanctions = stmt.Query2[tenant.ID, nostr.PubKey, Sanctions](`
-SELECT b.pubkey IS NOT NULL AND coalesce(b.expires_at > now(), true) AS banned,
+SELECT b.pubkey IS NOT NULL AND coalesce(b.expires_at > now(), true) AS banned, coalesce(b.reason, '') AS reason,
     EXISTS (SELECT FROM ingest.timeouts t WHERE t.community_id = $1 AND t.pubkey = $2
         AND t.expires_at > now()) AS timed_out,
     ARRAY(SELECT q.id FROM jsonb_to_recordset(b.former_channels) AS q (id bigint)) AS former_channels
@@ -51,6 +51,8 @@ var AnnouncementProtected = policy.Restricted("the announcement of a change in a
 // Sanctions describes the sanctions of one key, without those of its owner.
 type Sanctions struct {
 	Banned, TimedOut bool
+	// Reason is the reason for the ban.
+	Reason string
 	// FormerChannels holds the database keys of the channels that the end of the ban restores.
 	FormerChannels []int64
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -43,6 +44,11 @@ SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = exc
 var sqlUnbanPubKey = stmt.Query2[tenant.ID, nostr.PubKey, liftedBan](`
 DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2
 RETURNING pubkey, former_role AS role, former_channels AS channels, former_groups AS groups`)
+
+// sqlIsDeactivated ignores the accounts of a provider that has been removed, which cannot reactivate them.
+var sqlIsDeactivated = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
+SELECT EXISTS (SELECT FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2 AND NOT p.active)
+    AND EXISTS (SELECT FROM ingest.identity_providers i WHERE i.community_id = $1)`)
 
 type timeOutArgs struct {
 	Community tenant.ID
@@ -85,6 +91,9 @@ var (
 	OwnerProtected = policy.Restricted("an owner cannot be removed, banned or timed out")
 	// AdminProtected rejects an admin's sanction against an admin.
 	AdminProtected = policy.Restricted("only an owner can remove, ban or time out an admin")
+	// Deactivated rejects lifting the ban of a person whom the provider has deactivated.
+	Deactivated = policy.Restricted("this person's company account is deactivated; reactivate it at the provider, " +
+		"or ask the relay's operator to run: apiary community reinstate")
 	// RelayProtected rejects a ban or timeout of the relay's key, which would silence every workflow and
 	// incoming webhook in the community.
 	RelayProtected = policy.Restricted(
@@ -137,6 +146,9 @@ func ban(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	if err := membership.Remove(ctx, tx, s.Target); err != nil {
 		return err
 	}
+	if err := membership.RevokeDelegations(ctx, tx, s.Target); err != nil {
+		return err
+	}
 	wasBanned, err := tx.IsBanned(ctx, s.Target)
 	if err != nil {
 		return err
@@ -154,8 +166,56 @@ func ban(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	return tx.BumpACL(ctx, s.Target)
 }
 
-func unban(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
-	return liftBans(ctx, tx, sqlUnbanPubKey(tx.Community, pubkey))
+// unban lifts a ban, unless the provider has deactivated the key's account.
+func unban(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) (policy.Verdict, error) {
+	sanctions, err := SanctionsOf(ctx, tx.Reader, pubkey)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if sanctions.Banned {
+		if deactivated, err := sqlIsDeactivated(tx.Community, pubkey).One(ctx, tx.Conn); err != nil || deactivated {
+			return Deactivated, err
+		}
+		// The ban has missed what other services stored while it committed. Version 0.5.0 revoked less, too.
+		if err := membership.RevokeDelegations(ctx, tx, pubkey); err != nil {
+			return policy.Verdict{}, err
+		}
+	}
+	return policy.Verdict{}, liftBans(ctx, tx, sqlUnbanPubKey(tx.Community, pubkey))
+}
+
+// Authorize returns a *txn.RejectedError unless tx.Actor may ban target.
+func Authorize(ctx context.Context, tx *txn.Tx, target nostr.PubKey) error {
+	return asError(authorizeWithAgents(ctx, tx, target))
+}
+
+// Ban bans a key permanently, and revokes the agents in tx.Effects.RevokedAgents. It authorizes nobody, but
+// returns a *txn.RejectedError for the relay's key.
+func Ban(ctx context.Context, tx *txn.Tx, key nostr.PubKey, reason string) error {
+	if tx.Key != nil && key == tx.Key.PubKey() {
+		return &txn.RejectedError{Verdict: RelayProtected}
+	}
+	s := &Sanction{Target: key, Reason: reason}
+	if err := suspend(ctx, tx, s); err != nil {
+		return err
+	}
+	if err := revokeAgents(ctx, tx); err != nil {
+		return err
+	}
+	return s.log(ctx, tx, modlog.Ban)
+}
+
+// Unban lifts the key's own ban and restores its memberships, and reports whether it had one. It authorizes
+// nobody, but returns a *txn.RejectedError if the key's account is deactivated.
+func Unban(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (bool, error) {
+	sanctions, err := SanctionsOf(ctx, tx.Reader, key)
+	if err != nil || !sanctions.Banned {
+		return false, err
+	}
+	if err := asError(unban(ctx, tx, key)); err != nil {
+		return false, err
+	}
+	return true, modlog.Append(ctx, tx, modlog.Entry{Action: modlog.Unban, PubKey: key[:]})
 }
 
 // timeOut denies the target write access.

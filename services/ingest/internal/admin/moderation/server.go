@@ -117,8 +117,8 @@ func (p *params) reason() string {
 		return ""
 	}
 	reason := p.text()
-	if len(reason) > maxReasonBytes || strings.ContainsRune(reason, 0) {
-		p.fail(fmt.Sprintf("reason must be text of at most %d bytes", maxReasonBytes))
+	if len(reason) > api.MaxReasonBytes || strings.ContainsRune(reason, 0) {
+		p.fail(fmt.Sprintf("reason must be text of at most %d bytes", api.MaxReasonBytes))
 	}
 	return reason
 }

@@ -175,6 +175,10 @@ func emitMemberLists(ctx context.Context, tx *txn.Tx, hs []string) error {
 		return nil
 	}
 	budget := policy.MaxEmitBytes / 2 // leaves space for envelopes and the caller's events
+	// One transaction can remove many keys, such as a leaver and their agents.
+	for _, earlier := range tx.Effects.Drafts {
+		budget -= len(earlier.Tags)*txn.MemberBytes + 2*eventBytes
+	}
 	for _, h := range hs {
 		ch, err := Load(ctx, tx, h, nostr.PubKey{})
 		if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/delegation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -63,13 +64,14 @@ LEFT JOIN ingest.invites i ON i.community_id = $1 AND i.code_hash = $3
     AND NOT workflow.is_revoked(i.community_id, i.made_by)
     AND (i.role = 'owner' OR ` + access.Moderator("$1", "i.created_by") + `)`)
 
-// sqlDeleteInvitesBy scans at most MaxInvites rows.
-var sqlDeleteInvitesBy = stmt.Exec2[tenant.ID, nostr.PubKey](`
-DELETE FROM ingest.invites WHERE community_id = $1 AND public.whole_community(community_id) AND created_by = $2`,
-	stmt.ScansCommunity("invites"))
-
-var sqlUseInvite = stmt.Exec2[tenant.ID, []byte](`
-UPDATE ingest.invites SET uses = uses + 1 WHERE community_id = $1 AND code_hash = $2`)
+// sqlUseInvite also records that the invite's creator has admitted key $3. An owner invite has no creator.
+var sqlUseInvite = stmt.Exec3[tenant.ID, []byte, nostr.PubKey](`
+WITH used AS (
+    UPDATE ingest.invites SET uses = uses + 1 WHERE community_id = $1 AND code_hash = $2 RETURNING created_by, role
+)
+INSERT INTO ingest.admissions (community_id, sponsor, pubkey)
+SELECT $1, created_by, $3 FROM used WHERE role <> 'owner'
+ON CONFLICT DO NOTHING`)
 
 var sqlPruneInvites = stmt.Exec2[time.Time, int](`
 DELETE FROM ingest.invites WHERE ctid = ANY (ARRAY(
@@ -246,7 +248,7 @@ func (s *Store) claim(ctx context.Context, tx *txn.Tx, code, receipt string) (po
 	if err != nil {
 		return role, err
 	}
-	if _, err := sqlUseInvite(tx.Community, policy.HashInviteCode(code)).Exec(ctx, tx.Conn); err != nil {
+	if _, err := sqlUseInvite(tx.Community, policy.HashInviteCode(code), tx.Actor).Exec(ctx, tx.Conn); err != nil {
 		return "", fmt.Errorf("use invite: %w", err)
 	}
 	return role, Admit(ctx, tx, tx.Actor, role)
@@ -255,7 +257,7 @@ func (s *Store) claim(ctx context.Context, tx *txn.Tx, code, receipt string) (po
 // deleteInvitesBy deletes a former moderator's invites, so that they do not become valid again
 // after a later promotion.
 func deleteInvitesBy(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
-	return tx.Run(ctx, "delete member's invites", sqlDeleteInvitesBy(tx.Community, pubkey))
+	return tx.Run(ctx, "delete member's invites", delegation.DeleteInvites(tx.Community, [][]byte{pubkey[:]}))
 }
 
 // PruneInvites deletes up to limit invites that expired before the given time and returns the

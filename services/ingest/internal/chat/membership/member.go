@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/delegation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -48,8 +49,9 @@ WHERE community_id = $1 AND pubkey = $2`)
 var sqlDeleteProvisionalAgent = stmt.Exec2[tenant.ID, nostr.PubKey](`
 DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $2 AND provisional`)
 
-var sqlDeleteProvisionalAgentsOf = stmt.Exec2[tenant.ID, nostr.PubKey](`
-DELETE FROM ingest.agents WHERE owner = $2 AND community_id = $1 AND provisional`, stmt.Uses("agents_owner"))
+// sqlRecordAdmission records that user $2 has added key $3, or has changed its role.
+var sqlRecordAdmission = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
+INSERT INTO ingest.admissions (community_id, sponsor, pubkey) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`)
 
 // A key keeps its role while its lease has ended, or while it is banned through its owner.
 var sqlModerates = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
@@ -147,6 +149,11 @@ func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Ro
 			return false, err
 		}
 	}
+	if sponsor := tx.Actor; !sponsor.IsZero() && sponsor != pubkey {
+		if err := tx.Run(ctx, "record admission", sqlRecordAdmission(tx.Community, sponsor, pubkey)); err != nil {
+			return false, err
+		}
+	}
 	// Clients that do not read the whole list learn of a new role from this event too.
 	tx.Emit(txn.Draft{
 		Kind: nostr.KindRelayMemberAdded, Tags: nostr.Tags{{"-"}, {"p", pubkey.String()}, {"role", string(role)}},
@@ -178,14 +185,11 @@ func dismissAgents(ctx context.Context, tx *txn.Tx, guest nostr.PubKey) error {
 	return channel.DismissAgents(ctx, tx, dependent)
 }
 
-// Remove removes a user from the community and its channels and deletes the user's invites and API
-// tokens. Agents that depend on the user for access lose their channels and tokens too. Remove
-// revokes the agents' connections but not the user's, so a user who leaves still receives the
-// response.
+// Remove removes a user from the community and its channels, and revokes the user's delegations, such
+// as API tokens and webhooks. Agents that depend on the user for access lose their channels and
+// delegations too. Remove revokes the agents' connections but not the user's, so a user who leaves
+// still receives the response.
 func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
-	if err := deleteInvitesBy(ctx, tx, pubkey); err != nil {
-		return err
-	}
 	// The end of a ban must not undo a removal that happened during it.
 	if err := tx.Run(ctx, "forget former access", sqlForgetFormerAccess(tx.Community, pubkey)); err != nil {
 		return err
@@ -198,7 +202,7 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	if err != nil {
 		return err
 	}
-	if err := deleteCredentials(ctx, tx, pubkey, dependent); err != nil {
+	if err := delegation.Revoke(ctx, tx, append(dependent, pubkey)...); err != nil {
 		return err
 	}
 	for _, agent := range agents {
@@ -234,17 +238,14 @@ func RevokeWithAgents(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error 
 	return err
 }
 
-// deleteCredentials deletes what would become valid again if a removed user were readmitted: the
-// API tokens of the user and the dependent agents, and the user's provisional attestations.
-func deleteCredentials(ctx context.Context, tx *txn.Tx, user nostr.PubKey, dependent []nostr.PubKey) error {
-	issuers := [][]byte{user[:]}
-	for _, agent := range dependent {
-		issuers = append(issuers, agent[:])
-	}
-	if err := tx.Run(ctx, "end credentials", txn.EndCredentials(tx.Community, issuers)); err != nil {
+// RevokeDelegations revokes the delegations of a user and of all of the user's agents. Unlike Remove, it
+// includes the agents that are members in their own right, because those share the user's ban.
+func RevokeDelegations(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error {
+	agents, _, err := agentsOf(ctx, tx, user)
+	if err != nil {
 		return err
 	}
-	return tx.Run(ctx, "end provisional attestations", sqlDeleteProvisionalAgentsOf(tx.Community, user))
+	return delegation.Revoke(ctx, tx, append(agents, user)...)
 }
 
 // Kick calls Remove and, in a closed community, revokes the user's connections. If the user is an

@@ -196,7 +196,7 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 	if err := l.Nonce.use(ctx, tx); err != nil {
 		return a, err
 	}
-	p, err := findOrCreate(ctx, tx, provider.Issuer, l.Claims)
+	p, err := s.findOrCreate(ctx, tx, provider.Issuer, l.Claims)
 	if err != nil {
 		return a, err
 	}
@@ -238,10 +238,10 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 	return a, limitUnrenewable(ctx, tx, p.PubKey)
 }
 
-func findOrCreate(ctx context.Context, tx *txn.Tx, issuer string, c Claims) (Person, error) {
+func (s *Store) findOrCreate(ctx context.Context, tx *txn.Tx, issuer string, c Claims) (Person, error) {
 	p, err := queryPerson(ctx, tx.Reader, sqlBySubject(tx.Community, issuer, c.Subject))
 	if err == nil && c.ExternalID != "" && c.ExternalID != p.ExternalID {
-		return adoptUser(ctx, tx, p, c.ExternalID)
+		return s.adoptUser(ctx, tx, p, c.ExternalID)
 	}
 	identity := identityArgs{Community: tx.Community, Issuer: issuer, Subject: c.Subject, ExternalID: c.ExternalID}
 	if errors.Is(err, ErrNotFound) && c.ExternalID != "" {
@@ -255,7 +255,7 @@ func findOrCreate(ctx context.Context, tx *txn.Tx, issuer string, c Claims) (Per
 
 // adoptUser makes p the SCIM user with the given external ID, if there is an unmatched one. That is the
 // only way back for a person who was deleted while they had another external ID, or none.
-func adoptUser(ctx context.Context, tx *txn.Tx, p Person, externalID string) (Person, error) {
+func (s *Store) adoptUser(ctx context.Context, tx *txn.Tx, p Person, externalID string) (Person, error) {
 	tag, err := sqlAdoptUser(tx.Community, p.ID, externalID).Exec(ctx, tx.Conn)
 	if err != nil {
 		return p, fmt.Errorf("match SCIM user: %w", err)
@@ -263,7 +263,7 @@ func adoptUser(ctx context.Context, tx *txn.Tx, p Person, externalID string) (Pe
 	if tag.RowsAffected() == 0 {
 		return p, nil
 	}
-	if err := SetActive(ctx, tx, p, true); err != nil {
+	if err := s.SetActive(ctx, tx, p, true); err != nil {
 		return p, err
 	}
 	return ByID(ctx, tx.Reader, p.ID)

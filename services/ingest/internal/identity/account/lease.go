@@ -153,6 +153,7 @@ const (
 	NotAdmitted Reason = "not_admitted" // the person is no longer in an admitted group or domain
 	LoggedOut   Reason = "logged_out"   // back-channel logout
 	Deactivated Reason = "deactivated"  // SCIM
+	Offboarded  Reason = "offboarded"   // by a moderator or the operator
 	KeyReplaced Reason = "key_replaced"
 )
 
@@ -165,7 +166,7 @@ func leaseFor(key nostr.PubKey) time.Duration {
 // connections. It also revokes the person's credentials, or that sign-in would revive a thief's.
 // Memberships remain, but an appointed owner who is no longer welcome becomes a member.
 func EndLease(ctx context.Context, tx *txn.Tx, p Person, reason Reason) error {
-	if reason == NotAdmitted || reason == Deactivated {
+	if reason == NotAdmitted || reason == Deactivated || reason == Offboarded {
 		if err := resign(ctx, tx, p); err != nil {
 			return err
 		}
@@ -334,7 +335,7 @@ func (s *Store) Renew(ctx context.Context, provider Provider, p Person, claims C
 		case err != nil:
 			return err
 		case deactivated:
-			return EndLease(ctx, tx, p, Deactivated)
+			return s.SetActive(ctx, tx, p, false)
 		}
 		_, err := s.apply(ctx, tx, p, claims, role, false)
 		return err

@@ -38,11 +38,35 @@ var sqlAppointed = stmt.Query1[tenant.ID, personRow](`
 SELECT `+personColumns+` FROM ingest.people p
 WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND p.appointed`, stmt.ScansCommunity("people"))
 
+type keyState struct{ Unused, Retired bool }
+
+// sqlKeyState returns whether person $2 has not signed in since they got their key, and whether it has been replaced.
+var sqlKeyState = stmt.Query2[tenant.ID, string, keyState](`
+SELECT p.signed_in_at IS NULL AS unused, ` + access.CurrentKey("$1", "p.pubkey") + ` <> p.pubkey AS retired
+FROM ingest.people p WHERE p.community_id = $1 AND p.id = $2`)
+
 var errAppointed = declared.Refusal("this key is an owner through company sign-in; " +
 	"change the account's groups at the provider, or the owners in the community's declaration")
 
 // namesOwners reports whether claims can make someone an owner.
 func (p Provider) namesOwners() bool { return len(p.OwnerGroups)+len(p.OwnerEmails) > 0 }
+
+// DetachUnusableKey takes away a key with which p cannot sign in, and reports whether it did. That is a replaced
+// key, or a key that a moderator gave to the account and that has never signed in. Only the operator may ask for
+// this, because the account's next key has none of the old key's sanctions.
+func DetachUnusableKey(ctx context.Context, tx *txn.Tx, p Person) (bool, error) {
+	if p.PubKey.IsZero() {
+		return false, nil
+	}
+	key, err := sqlKeyState(tx.Community, p.ID).One(ctx, tx.Conn)
+	if err != nil {
+		return false, fmt.Errorf("check account's key: %w", err)
+	}
+	if isForeign := key.Unused && !p.Escrowed; !isForeign && !key.Retired {
+		return false, nil
+	}
+	return true, Detach(ctx, tx, p)
+}
 
 // resign makes p a member if their claims have made them an owner. Later claims can appoint them again.
 func resign(ctx context.Context, tx *txn.Tx, p Person) error {

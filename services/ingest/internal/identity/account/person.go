@@ -16,7 +16,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
-	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
@@ -142,6 +141,8 @@ type Store struct {
 	db      *events.Store
 	keyring *escrow.Keyring
 	hooks   []func(context.Context, *txn.Tx, Person) error
+
+	onActivation func(context.Context, *txn.Tx, Person) error
 }
 
 // New returns a Store that writes through db.
@@ -164,9 +165,15 @@ func (s *Store) OnClaims(fn func(ctx context.Context, tx *txn.Tx, p Person) erro
 	s.hooks = append(s.hooks, fn)
 }
 
-// SetActive allows or forbids a person to sign in. Deactivation also ends the lease and removes the
-// key from the community and its channels, unless an operator has made it an owner.
-func SetActive(ctx context.Context, tx *txn.Tx, p Person, active bool) error {
+// OnActivation sets the function that offboards a person who has been deactivated, or lets a reactivated person
+// return. p.Active is the new state. fn runs under the community lock, and only for a person who has a key.
+// SetActive requires it.
+func (s *Store) OnActivation(fn func(ctx context.Context, tx *txn.Tx, p Person) error) {
+	s.onActivation = fn
+}
+
+// SetActive allows or forbids a person to sign in. Deactivation also offboards the person's key.
+func (s *Store) SetActive(ctx context.Context, tx *txn.Tx, p Person, active bool) error {
 	tag, err := sqlSetActive(tx.Community, p.ID, active).Exec(ctx, tx.Conn)
 	switch {
 	case err != nil:
@@ -175,17 +182,20 @@ func SetActive(ctx context.Context, tx *txn.Tx, p Person, active bool) error {
 		return nil
 	case active:
 		tx.Audit(audit.PersonReactivated, p.object())
+	default:
+		tx.Audit(audit.PersonDeactivated, p.object())
+		if err := forgetAdminClaim(ctx, tx, p); err != nil {
+			return err
+		}
+		if err := EndLease(ctx, tx, p, Deactivated); err != nil {
+			return err
+		}
+	}
+	if p.PubKey.IsZero() {
 		return nil
 	}
-	tx.Audit(audit.PersonDeactivated, p.object())
-	if err := EndLease(ctx, tx, p, Deactivated); err != nil || p.PubKey.IsZero() {
-		return err
-	}
-	role, err := tx.Role(ctx, p.PubKey) // EndLease has demoted an appointed owner
-	if err != nil || role == access.RoleOwner {
-		return err
-	}
-	return membership.Remove(ctx, tx, p.PubKey)
+	p.Active = active
+	return s.onActivation(ctx, tx, p)
 }
 
 func (p Person) object() audit.Object {

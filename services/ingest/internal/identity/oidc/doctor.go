@@ -17,8 +17,8 @@ const maxRenewalDelay = 30 * time.Minute
 // discoveryTimeout is how long "apiary doctor" waits for the declared providers.
 const discoveryTimeout = 3 * time.Second
 
-// Probe reports problems with the escrow secret, providers that do not renew leases, and declared providers
-// that do not answer.
+// Probe reports problems with the escrow secret, providers that do not renew leases, declared owners who are
+// locked out, and declared providers that do not answer.
 func (s *Server) Probe(ctx context.Context) (found []*clusterstatus.Finding, err error) {
 	previous, unknown, err := s.People.SecretsInUse(ctx)
 	if err != nil {
@@ -42,6 +42,15 @@ func (s *Server) Probe(ctx context.Context) (found []*clusterstatus.Finding, err
 	}
 	if err != nil {
 		return found, err
+	}
+	if hosts, err = s.People.LockedOut(ctx); err != nil {
+		return found, err
+	}
+	for _, host := range hosts {
+		found = append(found, clusterstatus.Warning(
+			fmt.Sprintf("no owner of %s has access, and some accounts cannot sign in", host),
+			fmt.Sprintf(`If a declared owner is refused, run "apiary community reinstate %s PERSON" `+
+				"with their email address or public key.", host)))
 	}
 	unusable, err := s.probeDeclared(ctx)
 	return append(found, unusable...), err

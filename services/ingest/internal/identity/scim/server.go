@@ -27,6 +27,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/groups"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -60,8 +61,9 @@ var allowStringValues = sync.OnceFunc(func() { schema.SetAllowStringValues(true)
 // Server is the SCIM service. Each request's context must carry an httpapi.Caller whose key is
 // authenticated. It is safe for concurrent use. All fields are required.
 type Server struct {
-	DB     *events.Store
-	Groups *groups.Store
+	DB       *events.Store
+	Accounts *account.Store
+	Groups   *groups.Store
 	// Observe receives the outcome of each operation on users or groups.
 	Observe func(context.Context, fault.Reason)
 
@@ -105,7 +107,7 @@ func (s *Server) prepare(r *http.Request) (scim.Server, error) {
 		return scim.Server{}, err
 	}
 	base := httpapi.CallerFrom(r.Context()).BaseURL() + api.SCIMPath
-	userHandler := handler{s, users{s.Groups}, userSchema, selected}
+	userHandler := handler{s, users{s.Accounts, s.Groups}, userSchema, selected}
 	groupStore := scimGroups{base: base, listMembers: selected.has(groupSchema, "members")}
 	groupHandler := handler{s, groupStore, groupSchema, selected}
 	return scim.NewServer(&scim.ServerArgs{

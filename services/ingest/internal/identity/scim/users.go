@@ -152,7 +152,10 @@ var (
 )
 
 // users stores SCIM users as rows of ingest.people.
-type users struct{ groups *groups.Store }
+type users struct {
+	accounts *account.Store
+	groups   *groups.Store
+}
 
 func (users) list(ctx context.Context, r txn.Reader, q query) (page []resource, total int, err error) {
 	if q.list != "" {
@@ -313,7 +316,7 @@ func (u users) setActive(ctx context.Context, tx *txn.Tx, person string, active 
 	if err != nil {
 		return err
 	}
-	if err := account.SetActive(ctx, tx, p, active); err != nil || p.PubKey.IsZero() {
+	if err := u.accounts.SetActive(ctx, tx, p, active); err != nil || p.PubKey.IsZero() {
 		return err
 	}
 	return u.groups.FollowProvider(ctx, tx, p.PubKey)

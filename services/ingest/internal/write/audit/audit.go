@@ -132,6 +132,8 @@ const (
 	UserAllowed       Action = "user.allowed" // unbanned and added as a member
 	UserBanned        Action = "user.banned"
 	UserUnbanned      Action = "user.unbanned"
+	UserOffboarded    Action = "user.offboarded" // also bans the user
+	UserReinstated    Action = "user.reinstated" // by the operator
 	UserTimedOut      Action = "user.timed_out"
 	UserTimeoutLifted Action = "user.timeout_lifted"
 	UserVanished      Action = "user.vanished"
