@@ -17,6 +17,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -147,7 +148,7 @@ WHERE first_seq IN (2, 3)`, "entry 2: ",
 			f.exec(tt.sql + `; UPDATE audit.checkpoints SET created_at = '2000-01-01'`)
 			require.NoError(t, f.maintain(t.Context()))
 			require.Equal(t, 1, f.metric("apiary_audit_corrupt_logs"))
-			_, err := f.store.Verify(t.Context(), 1, time.Time{})
+			_, err := f.store.Verify(t.Context(), 1, clock.Time{})
 			require.ErrorContains(t, err, tt.want)
 		})
 	}

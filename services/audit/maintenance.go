@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	"github.com/apiary-relay/apiary/services/audit/internal/store"
@@ -36,10 +37,14 @@ func (s *Service) maintain(ctx context.Context) error {
 	var (
 		corrupt int64
 		lastErr error
-		cutoff  time.Time
+		cutoff  clock.Time
 	)
 	if s.cfg.Retention > 0 {
-		cutoff = time.Now().Add(-s.cfg.Retention)
+		now, err := clock.Now(ctx, s.store.DB)
+		if err != nil {
+			return err
+		}
+		cutoff = now.Add(-s.cfg.Retention)
 	}
 	for _, community := range communities {
 		if !s.replicas.Owns(community) {
@@ -47,7 +52,9 @@ func (s *Service) maintain(ctx context.Context) error {
 		}
 		log, err := s.store.Verify(ctx, community, cutoff)
 		if err == nil && s.cfg.Retention > 0 {
-			err = s.store.Prune(ctx, log, cutoff)
+			var dropped int64
+			dropped, err = s.store.Prune(ctx, log, cutoff)
+			clock.LogSweep(tenant.With(ctx, community), s.log, telemetry.LevelNotice, "audit entries", int(dropped))
 		}
 		if errors.Is(err, store.ErrCorrupt) {
 			corrupt++

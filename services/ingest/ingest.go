@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
@@ -107,6 +108,7 @@ type Service struct {
 	now        func() time.Time
 
 	bus          *bus.Bus
+	clock        *clock.Keeper
 	store        *events.Store
 	channels     *channel.Store
 	members      *membership.Store
@@ -177,6 +179,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		metrics:    x,
 		now:        deps.Now,
 		bus:        deps.Bus,
+		clock:      &clock.Keeper{DB: deps.DB, Log: deps.Log},
 		inFlight:   semaphore.NewWeighted(pendingBytes),
 		draining:   deps.Draining,
 		vanished:   lifecycle.NewTrigger(),

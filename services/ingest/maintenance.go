@@ -10,9 +10,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/declaration"
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
@@ -41,7 +43,10 @@ const (
 )
 
 func (s *Service) jobs() []lifecycle.Job {
+	resetter := &clock.Resetter{DB: s.store.Pool, Log: s.log, Resets: resets, OnCorrection: s.recheckAccess}
 	return []lifecycle.Job{
+		{Name: "clock", Local: true, Interval: clock.Interval, Step: lifecycle.Once(s.advanceClock)},
+		resetter.Job(),
 		{
 			Name: "presence-bucket", Interval: 30 * time.Second, Retry: time.Second, Wake: s.bus.Changed,
 			Step: s.ensureBucket, Local: true,
@@ -53,7 +58,7 @@ func (s *Service) jobs() []lifecycle.Job {
 		{Name: "storage-quotas", Local: true, Interval: 5 * time.Second, Step: s.eventQuota.Step},
 		{Name: "legal-holds", Local: true, Interval: time.Minute, Step: lifecycle.Sequence(
 			s.countHolds,
-			lifecycle.WhileFull(rowPage, s.olderThan(retention.HoldGrace, s.releaseHeldEvents)),
+			lifecycle.WhileFull(rowPage, s.sweep("held events", retention.HoldGrace, s.releaseHeldEvents)),
 		)},
 		{Name: "declaration", Local: true, Interval: time.Minute, Step: lifecycle.Once(s.countConflicts)},
 		{Name: "age-metrics", Local: true, Interval: time.Minute, Step: lifecycle.Sequence(
@@ -63,18 +68,18 @@ func (s *Service) jobs() []lifecycle.Job {
 		)},
 		{
 			Name: "expired-events", Interval: s.cfg.ExpiryInterval,
-			Step: lifecycle.Paced(lifecycle.UntilEmpty(expiryPage, s.olderThan(0, s.expireEvents))),
+			Step: lifecycle.Paced(lifecycle.UntilEmpty(expiryPage, s.sweep("expired events", 0, s.expireEvents))),
 		},
 		{
 			Name: "reminders", Interval: time.Second,
-			Step: lifecycle.WhileFull(reminderPage, s.olderThan(0, s.publishReminders)),
+			Step: lifecycle.WhileFull(reminderPage, s.publishReminders),
 		},
 		{Name: "agent-turns", Interval: 5 * time.Second, Wake: s.agents.Due.Fired, Step: s.agents.Work},
 		{Name: "agent-claims", Local: true, Interval: time.Second, Step: lifecycle.Once(s.agents.WakeClaims)},
 		{Name: "attestations", Interval: time.Second, Step: lifecycle.WhileFull(rowPage, s.members.ExpireAttestations)},
 		{
 			Name: "moderation-log", Interval: time.Hour,
-			Step: lifecycle.WhileFull(rowPage, s.olderThan(s.cfg.ModerationRetention, s.pruneModerationLog)),
+			Step: lifecycle.WhileFull(rowPage, s.sweep("moderation entries", s.cfg.ModerationRetention, s.pruneModerationLog)),
 		},
 		{
 			Name: "vanished-users", Interval: 10 * time.Minute, Wake: s.vanished.Fired,
@@ -95,40 +100,27 @@ func (s *Service) jobs() []lifecycle.Job {
 		},
 		{Name: "channels", Interval: 10 * time.Second, Step: lifecycle.Sequence(
 			lifecycle.WhileFull(channelPage, s.huddles.Sweep),
-			lifecycle.WhileFull(channelPage, s.olderThan(0, s.channels.ArchiveIdle)),
+			lifecycle.WhileFull(channelPage, s.prune("deadlines of idle channels", 0, s.channels.ArchiveIdle)),
 			lifecycle.WhileFull(channelPage, s.channels.SignSnapshots),
-			lifecycle.Paced(lifecycle.UntilEmpty(channelPage, s.olderThan(deletedChannelGrace, s.channels.SweepDeleted))),
+			lifecycle.Paced(lifecycle.UntilEmpty(channelPage,
+				s.sweep("rows of deleted channels", deletedChannelGrace, s.channels.SweepDeleted))),
 		)},
 		{Name: "expired-rows", Interval: time.Minute, Step: lifecycle.Sequence(
-			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.credentials.PruneConsumed)),
-			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.credentials.PruneConsumedByOperators)),
-			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.moderation.PruneTimeouts)),
-			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.store.PruneCommands)),
-			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.members.PruneInvites)),
-			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.credentials.Prune)),
-			lifecycle.WhileFull(rowPage, s.olderThan(0, s.oauth.PruneLogins)),
-			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.channels.PruneInvites)),
-			lifecycle.WhileFull(rowPage, s.olderThan(agents.Retention, s.agents.Prune)),
+			lifecycle.WhileFull(rowPage, s.prune("used auth events", pruneGrace, s.credentials.PruneConsumed)),
+			lifecycle.WhileFull(rowPage, s.prune("used operator events", pruneGrace, s.credentials.PruneConsumedByOperators)),
+			lifecycle.WhileFull(rowPage, s.prune("timeouts", pruneGrace, s.moderation.PruneTimeouts)),
+			lifecycle.WhileFull(rowPage, s.prune("command IDs", pruneGrace, s.store.PruneCommands)),
+			lifecycle.WhileFull(rowPage, s.prune("invites", pruneGrace, s.members.PruneInvites)),
+			lifecycle.WhileFull(rowPage, s.prune("credentials", pruneGrace, s.credentials.Prune)),
+			lifecycle.WhileFull(rowPage, s.prune("device logins", 0, s.oauth.PruneLogins)),
+			lifecycle.WhileFull(rowPage, s.prune("channel invites", pruneGrace, s.channels.PruneInvites)),
+			lifecycle.WhileFull(rowPage, s.sweep("agent turns", agents.Retention, s.agents.Prune)),
 			lifecycle.WhileFull(rowPage, s.moderation.ExpireBans),
 		)},
 		{Name: "commit-log", Local: true, Interval: 5 * time.Second, Step: lifecycle.Sequence(
 			lifecycle.WhileFull(rowPage, s.trimLog),
 			s.updateLogMetrics,
 		)},
-	}
-}
-
-// olderThan calls fn with the database's time minus age. A replica's own clock could be wrong and
-// make it delete data too early.
-func (s *Service) olderThan(
-	age time.Duration, fn func(context.Context, time.Time, int) (int, error),
-) lifecycle.PageFunc {
-	return func(ctx context.Context, limit int) (int, error) {
-		now, err := s.store.Now(ctx)
-		if err != nil {
-			return 0, err
-		}
-		return fn(ctx, now.Add(-age), limit)
 	}
 }
 
@@ -161,12 +153,12 @@ func (s *Service) syncRelayKey(ctx context.Context, limit int) (int, error) {
 		s.sampledLog.LogAttrs(ctx, slog.LevelInfo, "re-signed relay state", slog.Int("events", found))
 	}
 	if finished {
-		s.log.LogAttrs(ctx, slog.LevelInfo, "relay key rotation finished")
+		s.log.LogAttrs(ctx, telemetry.LevelNotice, "relay key rotation finished")
 	}
 	return found, err
 }
 
-func (s *Service) expireEvents(ctx context.Context, now time.Time, limit int) (int, error) {
+func (s *Service) expireEvents(ctx context.Context, now clock.Time, limit int) (int, error) {
 	deleted, err := s.store.SweepExpired(ctx, now, limit)
 	s.metrics.expired.Add(ctx, int64(deleted))
 	return deleted, err
@@ -195,19 +187,29 @@ func (s *Service) countHolds(ctx context.Context) (more bool, err error) {
 	return false, err
 }
 
-func (s *Service) releaseHeldEvents(ctx context.Context, before time.Time, limit int) (int, error) {
+func (s *Service) releaseHeldEvents(ctx context.Context, before clock.Time, limit int) (int, error) {
 	released, err := s.holds.Release(ctx, before, limit)
 	s.metrics.released.Add(ctx, int64(released))
 	return released, err
 }
 
-func (s *Service) publishReminders(ctx context.Context, now time.Time, limit int) (int, error) {
+// publishReminders does not wait for the confirmed time, which would make every reminder late after an
+// outage. It is enough that this replica's clock agrees with the database's.
+func (s *Service) publishReminders(ctx context.Context, limit int) (int, error) {
+	reading, err := s.clock.Read(ctx)
+	if err != nil {
+		return 0, err
+	}
+	now := reading.Wall
+	if local := time.Now(); local.Before(now) {
+		now = clock.Later(local, reading.Confirmed.Time())
+	}
 	published, found, err := s.store.Remind(ctx, now, limit)
 	s.metrics.reminders.Add(ctx, int64(published))
 	return found, err
 }
 
-func (s *Service) pruneModerationLog(ctx context.Context, before time.Time, limit int) (int, error) {
+func (s *Service) pruneModerationLog(ctx context.Context, before clock.Time, limit int) (int, error) {
 	if s.cfg.ModerationRetention == 0 {
 		return 0, nil
 	}
@@ -234,7 +236,7 @@ func (s *Service) purgeCommunity(ctx context.Context) (more bool, err error) {
 	}
 	finished, err := s.communities.FinishDeletion(ctx, page.RequestID, s.replicaID)
 	if finished {
-		s.log.LogAttrs(ctx, slog.LevelInfo, "community deleted", slog.String("request", page.RequestID))
+		s.log.LogAttrs(ctx, telemetry.LevelNotice, "community deleted", slog.String("request", page.RequestID))
 	}
 	return true, err
 }
@@ -242,6 +244,7 @@ func (s *Service) purgeCommunity(ctx context.Context) (more bool, err error) {
 func (s *Service) trimLog(ctx context.Context, limit int) (int, error) {
 	trimmed, dropped, err := commitlog.Trim(ctx, s.store.Pool, s.cfg.CommitLogRetention, limit)
 	s.metrics.dropped.Add(ctx, int64(dropped))
+	clock.LogSweep(ctx, s.log, slog.LevelDebug, "commit log entries", trimmed) // every few seconds on a busy relay
 	if dropped > 0 {
 		s.sampledLog.LogAttrs(ctx, slog.LevelError,
 			"dropped unprocessed entries; fix the lagging consumer or raise commit-log-retention", slog.Int("entries", dropped))

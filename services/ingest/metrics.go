@@ -88,6 +88,7 @@ type metrics struct {
 	backupAge   metric.Float64Gauge
 	sweepLag    metric.Float64Gauge
 	promptWait  metric.Float64Gauge
+	clockOffset metric.Float64Gauge
 	streams     metric.Int64UpDownCounter
 
 	logStats atomic.Pointer[commitlog.Stats] // nil until they are first read
@@ -142,6 +143,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		kept:        counter("delegations_kept", "Delegations that people kept, before or after a revocation, by type."),
 		backupAge:   age("backup_age", "Age of the latest backup of all communities, or else of the installation."),
 		sweepLag:    age("retention_lag", "Age of the oldest unfinished retention sweep."),
+		clockOffset: age("clock_offset", "How far the clock of Postgres is ahead of the time by which data is deleted."),
 		promptWait:  age("agent_prompt_wait", "Age of the oldest prompt that a running harness has not yet claimed."),
 	}
 	var err error

@@ -78,7 +78,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.keyTransfers.Observe = s.metrics.recordTransfer
 	s.moderation = moderation.New(s.store)
 	s.communities = communities.New(s.store, s.cfg.CommunitiesPerOwner)
-	s.retention = &retention.Server{DB: s.store, Communities: s.communities}
+	s.retention = &retention.Server{DB: s.store, Communities: s.communities, Log: s.log}
 	s.eventQuota = &eventquota.Counter{DB: s.store, DefaultQuota: s.cfg.CommunityQuota}
 	s.holds = &retention.Holds{DB: s.store, Communities: s.communities, OnExport: s.metrics.recordHoldExport}
 

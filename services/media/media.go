@@ -21,10 +21,12 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore/marker"
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
@@ -151,10 +153,12 @@ func (s *Service) jobs() []lifecycle.Job {
 	}
 	shared := s.replicas.Divide(
 		job("garbage", jobTimeout, s.collect),
-		job("deleted-repositories", jobTimeout, lifecycle.Once(s.catalog.DeleteOrphans)),
+		job("deleted-repositories", jobTimeout, lifecycle.Once(s.deleteRepositories)),
 	)
+	resetter := &clock.Resetter{DB: s.catalog.DB, Log: s.log, Resets: catalog.Resets()}
 	return append(shared,
 		job("marker", jobTimeout, lifecycle.Once(s.markStore)),
+		resetter.Job(),
 		job("disk", jobTimeout, lifecycle.Once(s.watchDisk)),
 		job("totals", jobTimeout, lifecycle.Once(s.recordTotals)),
 		job("repack", s.gitTimeout+jobTimeout, s.git.Maintain),
@@ -194,5 +198,12 @@ func (s *Service) recordTotals(ctx context.Context) error {
 
 func (s *Service) collect(ctx context.Context) (more bool, err error) {
 	deleted, err := s.catalog.Collect(ctx)
+	clock.LogSweep(ctx, s.log, slog.LevelInfo, "unreferenced objects", deleted)
 	return deleted > 0, err
+}
+
+func (s *Service) deleteRepositories(ctx context.Context) error {
+	deleted, err := s.catalog.DeleteOrphans(ctx)
+	clock.LogSweep(ctx, s.log, telemetry.LevelNotice, "deleted repositories", deleted)
+	return err
 }

@@ -9,13 +9,16 @@ package workflow
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/boot/database"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
@@ -97,12 +100,14 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 	}))
 	group.Add("jobs", eng)
 	group.Add("maintenance", lifecycle.Background(func(ctx context.Context) {
+		resetter := &clock.Resetter{DB: db, Log: env.Log, Resets: slices.Concat(eng.Resets(), notify.Resets())}
 		jobs := env.Replicas.Divide(
+			resetter.Job(),
 			// Tick does nothing except on River's leader.
 			lifecycle.Job{Name: "schedules", Local: true, Interval: engine.TickInterval, Step: lifecycle.Once(eng.Tick)},
-			pruneJob("old-runs", eng.Prune),
-			pruneJob("old-webhook-requests", webhooks.Prune),
-			pruneJob("old-notifications", notifier.Prune),
+			pruneJob(env, "old-runs", eng.Prune),
+			pruneJob(env, "old-webhook-requests", webhooks.Prune),
+			pruneJob(env, "old-notifications", notifier.Prune),
 		)
 		lifecycle.RunJobs(ctx, "workflow", env.Log, env.Meter, jobs...)
 	}))
@@ -114,7 +119,17 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 	return service{group, handler}, err
 }
 
-func pruneJob(name string, step lifecycle.Step) lifecycle.Job {
+type pruneFunc = func(context.Context, *slog.Logger, clock.Time) (more bool, err error)
+
+// pruneJob returns a job that calls prune with the confirmed time.
+func pruneJob(env *boot.Env, name string, prune pruneFunc) lifecycle.Job {
+	step := func(ctx context.Context) (bool, error) {
+		now, err := clock.Now(ctx, database.Pool(env))
+		if err != nil {
+			return false, err
+		}
+		return prune(ctx, env.Log, now)
+	}
 	return lifecycle.Job{Name: name, Interval: 10 * time.Minute, Retry: time.Minute, Step: step}
 }
 

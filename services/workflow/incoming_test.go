@@ -1,7 +1,9 @@
 package workflow_test
 
 import (
+	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -9,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
@@ -47,7 +50,7 @@ INSERT INTO workflow.webhook_deliveries SELECT id, key, id, 0, true, at FROM k`,
 	require.NoError(t, err)
 
 	for _, want := range []bool{true, true, false} {
-		more, err := s.Prune(t.Context())
+		more, err := s.Prune(t.Context(), slog.New(slog.DiscardHandler), clock.Assume(time.Now()))
 		require.NoError(t, err)
 		require.Equal(t, want, more)
 	}

@@ -15,6 +15,7 @@ need npm
 tools/setup/web.sh chromium >/dev/null 2>&1 || need chromium
 need pgbouncer
 need aiosmtpd python3-aiosmtpd
+need faketime
 need haproxy
 need nginx
 need podman

@@ -198,6 +198,12 @@ groups:
         annotations:
           summary: "Expired history is not being deleted."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryretentionfailing
+      - alert: ApiaryClockUnconfirmed
+        expr: max by (relay) (abs(apiary_ingest_clock_offset_seconds{relay!=""})) > 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "Deletion by age is held back, because the clock has jumped or the relay was off."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryclockunconfirmed
       - alert: ApiaryPromptsWaiting
         expr: max by (relay) (apiary_ingest_agent_prompt_wait_seconds{relay!=""}) / 60 > 15
         for: 5m

@@ -270,6 +270,25 @@ tests:
       - expr: *firing
         eval_time: 20m
         exp_samples: []
+  - name: a reboot, a clock that is ahead, and one that is behind
+    interval: 1m
+    input_series:
+      - {series: 'apiary_ingest_clock_offset_seconds{relay="r"}', values: 0 600x9 34560000 0x8 -7200x5}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="ApiaryClockUnconfirmed"}', value: 1}
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 23m
+        exp_samples:
+          - {labels: '{alertname="ApiaryClockUnconfirmed"}', value: 1}
   - name: waiting prompts
     interval: 1m
     input_series:

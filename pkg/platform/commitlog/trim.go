@@ -34,17 +34,23 @@ type trimRow struct {
 	Dropped int
 }
 
-// The tables hold only what is short-lived, so they are scanned instead of having indexes on time.
+// The tables hold only what is short-lived, so they are scanned instead of having indexes on time. For
+// that reason, summaries expire by the wall clock. Losing one only closes a subscription as lagged.
 var sqlTrim = stmt.Query[trimArgs, trimRow](`
-WITH entries AS (
+WITH confirmed AS MATERIALIZED (
+    SELECT t - @max_retention::interval AS expiry, t - @resume_retention::interval AS resume_expiry,
+        t - @catch_up_time::interval AS catch_up
+    FROM public.confirmed_now() AS t
+), entries AS (
     DELETE FROM commitlog.entries WHERE ctid = ANY (ARRAY(
         SELECT e.ctid FROM commitlog.entries e
         WHERE CASE e.type
             WHEN 'summary' THEN e.committed_at < now() - @summary_retention::interval
-            WHEN 'reminder' THEN e.committed_at < now() - @resume_retention::interval
+            WHEN 'reminder' THEN e.committed_at < (SELECT resume_expiry FROM confirmed)
             ELSE NOT EXISTS (SELECT FROM commitlog.cursors c WHERE c.community_id = e.community_id AND c.seq < e.seq
-                AND (e.committed_at >= now() - @max_retention::interval
-                    OR c.moved_at >= now() - @catch_up_time::interval))
+                AND (e.committed_at >= (SELECT expiry FROM confirmed)
+                    OR c.moved_at >= (SELECT catch_up FROM confirmed)
+                    OR public.is_backdated(e.committed_at, (SELECT expiry FROM confirmed))))
             END
         LIMIT @limit FOR UPDATE SKIP LOCKED))
     RETURNING community_id, seq, type
@@ -52,20 +58,22 @@ WITH entries AS (
     DELETE FROM commitlog.audit_records WHERE ctid = ANY (ARRAY(
         SELECT r.ctid FROM commitlog.audit_records r
         WHERE NOT EXISTS (SELECT FROM commitlog.consumers WHERE wants_audit)
-            OR r.created_at < now() - @max_retention::interval AND NOT EXISTS (
+            OR r.created_at < (SELECT expiry FROM confirmed)
+            AND NOT public.is_backdated(r.created_at, (SELECT expiry FROM confirmed)) AND NOT EXISTS (
                 SELECT FROM commitlog.cursors c JOIN commitlog.consumers k ON k.name = c.consumer
                 WHERE c.community_id = r.community_id AND k.wants_audit
-                    AND c.moved_at >= now() - @catch_up_time::interval)
+                    AND c.moved_at >= (SELECT catch_up FROM confirmed))
         LIMIT @limit FOR UPDATE SKIP LOCKED))
     RETURNING community_id
 ), letters AS (
     DELETE FROM commitlog.dead_letters WHERE ctid = ANY (ARRAY(
-        SELECT ctid FROM commitlog.dead_letters WHERE failed_at < now() - @max_retention::interval
+        SELECT ctid FROM commitlog.dead_letters WHERE failed_at < (SELECT expiry FROM confirmed)
+            AND NOT public.is_backdated(failed_at, (SELECT expiry FROM confirmed))
             LIMIT @limit FOR UPDATE SKIP LOCKED))
     RETURNING consumer, community_id
 ), histories AS (
     DELETE FROM commitlog.histories WHERE ctid = ANY (ARRAY(
-        SELECT ctid FROM commitlog.histories WHERE ended_at < now() - @resume_retention::interval
+        SELECT ctid FROM commitlog.histories WHERE ended_at < (SELECT resume_expiry FROM confirmed)
             LIMIT @limit FOR UPDATE SKIP LOCKED))
     RETURNING 1
 ), lost AS (
@@ -81,7 +89,8 @@ WITH entries AS (
 SELECT (SELECT count(*) FROM entries) + (SELECT count(*) FROM records) + (SELECT count(*) FROM letters)
         + (SELECT count(*) FROM histories) AS trimmed,
     (SELECT count(*) FROM lost) AS dropped`,
-	stmt.Scans("audit_records", "consumers", "cursors", "dead_letters", "entries", "histories"))
+	stmt.Scans("audit_records", "consumers", "cursors", "dead_letters", "entries", "histories"),
+	stmt.WallClock("only summaries expire by it"))
 
 // Trim deletes up to limit rows from each of the log's side tables, in one statement, and returns
 // how many it deleted in total. More may remain if that is at least limit. pool must use ingest's role.

@@ -13,9 +13,10 @@ import (
 // NewLogger returns a logger that writes to w. It adds the service and version to every record, and
 // the trace ID, span ID and community when the context has them.
 func NewLogger(cfg LogConfig, service, version string, w io.Writer) *slog.Logger {
-	var h slog.Handler = slog.NewJSONHandler(w, &slog.HandlerOptions{Level: cfg.Level, ReplaceAttr: durationsInSeconds})
+	replace := func(groups []string, a slog.Attr) slog.Attr { return durationsInSeconds(groups, nameLevel(groups, a)) }
+	var h slog.Handler = slog.NewJSONHandler(w, &slog.HandlerOptions{Level: cfg.Level, ReplaceAttr: replace})
 	if cfg.Format == "text" {
-		h = slog.NewTextHandler(w, &slog.HandlerOptions{Level: cfg.Level})
+		h = slog.NewTextHandler(w, &slog.HandlerOptions{Level: cfg.Level, ReplaceAttr: nameLevel})
 	}
 	return slog.New(contextHandler{h}).With(slog.String(KeyService, service), slog.String(KeyVersion, version))
 }

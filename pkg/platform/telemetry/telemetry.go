@@ -31,8 +31,8 @@ type Config struct {
 
 // LogConfig sets the log level and format.
 type LogConfig struct {
-	Level  slog.Level `help:"Minimum log level: debug, info, warn or error." default:"info"`
-	Format string     `help:"Log format: json or text." default:"json" enum:"json,text"`
+	Level  Level  `help:"Minimum log level: debug, info, notice, warn or error." default:"info"`
+	Format string `help:"Log format: json or text." default:"json" enum:"json,text"`
 }
 
 // Telemetry holds a process's logger and providers, which are safe for concurrent use.

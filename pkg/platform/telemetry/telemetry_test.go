@@ -72,7 +72,7 @@ func TestTraceParent_UnsampledOrMalformed(t *testing.T) {
 
 func TestNewLogger_AddsContextAttributes(t *testing.T) {
 	var out strings.Builder
-	log := telemetry.NewLogger(telemetry.LogConfig{Level: slog.LevelInfo, Format: "json"}, "search", "v1", &out)
+	log := telemetry.NewLogger(telemetry.LogConfig{Format: "json"}, "search", "v1", &out)
 	ctx, span := sampledSpan(t)
 	derived := log.With(slog.String("component", "plan"), slog.Duration("duration", 1500*time.Millisecond))
 	derived.WithGroup("g").LogAttrs(tenant.With(ctx, 7), slog.LevelInfo, "hello", slog.Int("n", 1))
@@ -241,5 +241,18 @@ func BenchmarkStartRequest_Off(b *testing.B) {
 	for b.Loop() {
 		_, span := telemetry.StartRequest(b.Context(), tracer, "gateway.req", time.Now())
 		span.End()
+	}
+}
+
+func TestNewLogger_NamesTheNoticeLevel(t *testing.T) {
+	var level telemetry.Level
+	require.NoError(t, level.UnmarshalText([]byte("notice")))
+	for format, want := range map[string]string{"json": `"level":"NOTICE"`, "text": "level=NOTICE"} {
+		var out bytes.Buffer
+		log := telemetry.NewLogger(telemetry.LogConfig{Level: level, Format: format}, "ingest", "v1", &out)
+		log.InfoContext(t.Context(), "routine")
+		require.Empty(t, out.String())
+		log.LogAttrs(t.Context(), telemetry.LevelNotice, "finished")
+		require.Contains(t, out.String(), want)
 	}
 }

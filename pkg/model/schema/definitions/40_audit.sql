@@ -42,7 +42,7 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
             AND size <= (SELECT pruned_before FROM audit.blocks
                 WHERE community_id = community AND pruned_before IS NOT NULL ORDER BY first_seq DESC LIMIT 1)
             AND size <= (SELECT size FROM audit.checkpoints
-                WHERE community_id = community AND created_at < now() - interval '720 hours'
+                WHERE community_id = community AND created_at < public.confirmed_now() - interval '720 hours'
                 ORDER BY created_at DESC LIMIT 1)
         RETURNING 1
     )

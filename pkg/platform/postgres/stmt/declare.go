@@ -37,6 +37,8 @@ type Declaration struct {
 	Row reflect.Type
 	// Uses, ScansCommunity and Scans hold the arguments of the options with those names.
 	Uses, ScansCommunity, Scans []string
+	// WallClock holds the argument of the option with that name.
+	WallClock string
 	// Err reports names in the text that do not match the argument struct.
 	Err error
 
@@ -71,6 +73,10 @@ func ScansCommunity(tables ...string) Option {
 func Scans(tables ...string) Option {
 	return func(d *Declaration) { d.Scans = append(d.Scans, tables...) }
 }
+
+// WallClock says why a statement may delete, or find due rows, by a time that is not confirmed. Any other such
+// statement must take its time from package clock.
+func WallClock(reason string) Option { return func(d *Declaration) { d.WallClock = reason } }
 
 // Fragments replaces each {{name}} in the text with its value, formatted as by fmt.Sprint. It keeps a
 // long statement in one piece.

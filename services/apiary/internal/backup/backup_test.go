@@ -255,3 +255,11 @@ func TestConfirm_RecordsLatestFullBackup(t *testing.T) {
 	r.Confirm(t.Context(), &Manifest{Time: time.Unix(3, 0)})
 	require.Equal(t, 2, r.number(`extract(epoch FROM snapshot_at)::integer FROM ingest.backup_state`))
 }
+
+func TestRestore_DoesNotTrustANewServersClock(t *testing.T) {
+	source := newSource(t)
+	target := newRelay(t, pgtest.Empty(t))
+	target.exec(`INSERT INTO public.apiary_clock VALUES (1, now(), now())`)
+	require.NoError(t, target.restore(source.backup(""), func(a *Archive) { a.Time = a.Time.AddDate(0, 0, -400) }))
+	require.Equal(t, 400, target.number(`extract(day FROM now() - public.confirmed_now() + interval '12 hours')::integer`))
+}

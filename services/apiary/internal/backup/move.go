@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
@@ -209,6 +210,9 @@ func (m *Move) register(ctx context.Context) error {
 	if err := m.compareKeys(ctx); err != nil {
 		return err
 	}
+	if err := m.compareClocks(ctx); err != nil {
+		return err
+	}
 	if err := m.compareEscrowSecrets(ctx); err != nil {
 		return err
 	}
@@ -222,6 +226,21 @@ func (m *Move) register(ctx context.Context) error {
 	const sql = `INSERT INTO commitlog.departures VALUES ($1, $2) ON CONFLICT DO NOTHING`
 	if _, err := m.Source.DB.Exec(ctx, sql, m.from.ID, m.to.ID); err != nil {
 		return fmt.Errorf("register the move: %w", err)
+	}
+	return nil
+}
+
+// compareClocks fails if the target would delete by a time that the source has not reached.
+func (m *Move) compareClocks(ctx context.Context) error {
+	source, sourceErr := clock.Read(ctx, m.Source.DB)
+	target, targetErr := clock.Now(ctx, m.Target.DB)
+	if err := errors.Join(sourceErr, targetErr); err != nil {
+		return err
+	}
+	if target.Time().Sub(source.Latest()) > clock.Tolerance {
+		return fault.New(fault.Conflict, fmt.Sprintf("the target's clock shows %s, but the source's shows %s; "+
+			"correct the wrong one, or the target could delete history early",
+			target.Time().UTC().Format(time.RFC3339), source.Latest().UTC().Format(time.RFC3339)))
 	}
 	return nil
 }

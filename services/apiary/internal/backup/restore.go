@@ -18,6 +18,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
@@ -215,6 +216,9 @@ func (s *restore) run(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := s.rewindClock(ctx); err != nil {
+		return err
+	}
 	if s.archive.Full {
 		var empty bool
 		if err := s.tx.QueryRow(ctx, sqlClearRelayLog).Scan(&empty); err != nil {
@@ -255,6 +259,26 @@ func (s *restore) run(ctx context.Context) error {
 		return fmt.Errorf("activate communities: %w", err)
 	}
 	return nil
+}
+
+// rewindClock makes the time of the archive the confirmed time, unless the relay has a community from before
+// then. Nothing confirms a new server's clock, which could be years ahead.
+func (s *restore) rewindClock(ctx context.Context) error {
+	const sql = `SELECT EXISTS (SELECT FROM ingest.communities WHERE created_at <= $1)`
+	var isOlder bool
+	if err := s.tx.QueryRow(ctx, sql, s.archive.Time).Scan(&isOlder); err != nil || isOlder {
+		return err
+	}
+	// Not in the restore's transaction, which would lock the row against ingest until its end.
+	if err := clock.Rewind(ctx, s.DB, s.archive.Time); err != nil {
+		return err
+	}
+	reading, err := clock.Read(ctx, s.DB)
+	if err == nil && reading.Offset() > clock.Tolerance {
+		s.Warnf(`deletion by age continues from the time of the archive; if the clock of Postgres, %s, is right, `+
+			`run "apiary clock confirm YYYY-MM-DD" with today's date`, reading.Wall.UTC().Format(time.RFC3339))
+	}
+	return err
 }
 
 // checkConverted fails if the archive was written before schema.BaselineRelease had converted a community's

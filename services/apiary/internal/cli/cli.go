@@ -48,6 +48,7 @@ type Commands struct {
 	Restore operator.Restore `cmd:"" group:"Operate a relay" help:"Verify a backup and add its communities to a relay."`
 	Objects operator.Objects `cmd:"" group:"Operate a relay" help:"Find the files and Git packs that are missing from the object store, or orphaned in it."`
 	Reindex operator.Reindex `cmd:"" group:"Operate a relay" help:"Rebuild a community's search index while it stays online."`
+	Clock   operator.Clock   `cmd:"" group:"Operate a relay" help:"Manage the time by which old data is deleted."`
 	Migrate struct {
 		Up     migrateUpCmd     `cmd:"" help:"Apply pending migrations."`
 		Status migrateStatusCmd `cmd:"" help:"List applied and pending migrations."`

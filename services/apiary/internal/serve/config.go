@@ -1,11 +1,11 @@
 package serve
 
 import (
-	"log/slog"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/boot/database"
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	"github.com/apiary-relay/apiary/services/apiary"
 )
 
@@ -35,7 +35,7 @@ const autoAdmin = "auto"
 // in the other fields.
 func DefaultConfig() Config {
 	var c Config
-	c.Process.Log.Level = slog.LevelWarn
+	c.Process.Log.Level = telemetry.Level(telemetry.LevelNotice)
 	c.Process.Admin.Listen = autoAdmin
 	c.Process.Drain.Timeout = 4 * time.Second
 	c.Process.StartTimeout = 5 * time.Minute // allows for Postgres crash recovery

@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/sdk/auditlog"
 )
@@ -35,7 +36,8 @@ SELECT coalesce(bool_or(size > next), false) FROM (
 
 var sqlExpireKeys = stmt.Exec1[time.Duration](`
 DELETE FROM audit.recent_keys WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM audit.recent_keys WHERE created_at < now() - $1::interval LIMIT 10000))`,
+    SELECT ctid FROM audit.recent_keys WHERE created_at < (SELECT public.confirmed_now()) - $1::interval
+    LIMIT 10000))`,
 	stmt.Uses("recent_keys_time"))
 
 var (
@@ -48,7 +50,7 @@ var (
 // reported when they are appended.
 //
 // If cutoff is not zero, Verify also finds the leading entries that are older than it, for Prune.
-func (s *Store) Verify(ctx context.Context, community tenant.ID, cutoff time.Time) (*Log, error) {
+func (s *Store) Verify(ctx context.Context, community tenant.ID, cutoff clock.Time) (*Log, error) {
 	l, err := s.Open(ctx, community)
 	if err != nil {
 		return nil, err
@@ -84,10 +86,10 @@ func VerifyIn(ctx context.Context, tx pgx.Tx, secret []byte, community tenant.ID
 		}
 		l.Note = string(resigned)
 	}
-	return signed, l.verify(ctx, time.Time{})
+	return signed, l.verify(ctx, clock.Time{})
 }
 
-func (l *Log) verify(ctx context.Context, cutoff time.Time) error {
+func (l *Log) verify(ctx context.Context, cutoff clock.Time) error {
 	corrupt := func(err error) error { return fmt.Errorf("%w: %w", ErrCorrupt, err) }
 	if l.unsigned {
 		return corrupt(fmt.Errorf("entry %d: not covered by a checkpoint", l.Size))
@@ -101,7 +103,7 @@ func (l *Log) verify(ctx context.Context, cutoff time.Time) error {
 	if err != nil {
 		return corrupt(err)
 	}
-	expiring := !cutoff.IsZero()
+	expiring := !cutoff.Time().IsZero()
 	for next := &omitted.Size; next != nil; {
 		page, err := l.List(ctx, Query{From: *next, To: l.Size, Limit: api.MaxAuditPage})
 		if err != nil {
@@ -113,7 +115,7 @@ func (l *Log) verify(ctx context.Context, cutoff time.Time) error {
 			}
 			if expiring {
 				var e auditlog.Entry
-				expiring = json.Unmarshal(line, &e) == nil && e.Time.Before(cutoff)
+				expiring = json.Unmarshal(line, &e) == nil && cutoff.After(e.Time)
 				if expiring {
 					l.expired = e.Seq + 1
 				}
@@ -142,11 +144,12 @@ func (l *Log) checkOverlap(ctx context.Context) error {
 
 // Prune drops the entries of l that were appended before cutoff. It first appends an
 // auditlog.LogPruned entry, so that a verifier can tell retention from tampering. l must come from
-// Verify with the same cutoff. A block is deleted once all of its entries have been dropped.
-func (s *Store) Prune(ctx context.Context, l *Log, cutoff time.Time) error {
-	before, err := l.sizeAt(ctx, cutoff)
+// Verify with the same cutoff. A block is deleted once all of its entries have been dropped. Prune
+// returns the number of dropped entries.
+func (s *Store) Prune(ctx context.Context, l *Log, cutoff clock.Time) (dropped int64, err error) {
+	before, err := l.sizeAt(ctx, cutoff.Time())
 	if err != nil {
-		return err
+		return 0, err
 	}
 	// The time of a checkpoint is not signed. Relying on it alone would let an attacker with database
 	// access backdate it and have the service endorse the deletion of recent entries.
@@ -155,15 +158,16 @@ func (s *Store) Prune(ctx context.Context, l *Log, cutoff time.Time) error {
 		// All replicas use the same key, so only one of them can advance the boundary from l.First.
 		record.Key = fmt.Sprintf("prune.%d.%d", l.community, l.First)
 		if err := s.Append(ctx, l.community, record); err != nil {
-			return err
+			return 0, err
 		}
+		dropped = before - l.First
 	}
 	for more := true; more; {
 		if err := sqlPrune(l.community).Scan(ctx, s.DB, &more); err != nil {
-			return fmt.Errorf("prune entries: %w", err)
+			return dropped, fmt.Errorf("prune entries: %w", err)
 		}
 	}
-	return nil
+	return dropped, nil
 }
 
 // ExpireKeys forgets the idempotency keys that are older than KeyRetention.

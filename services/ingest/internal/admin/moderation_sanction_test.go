@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
@@ -268,8 +269,8 @@ func TestTimeout_BlocksWritesUntilLifted(t *testing.T) {
 		nostrtest.Tag("reason", "again")))
 	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.timeouts SET expires_at = now()`)
 	require.NoError(t, err)
-	f.MustAccept(f.ValidatedEventIn(closed, "bob", nostrtest.Content("it is over")))
-	n, err := f.Moderation.PruneTimeouts(t.Context(), time.Now().Add(time.Minute), 10)
+	f.MustAccept(f.CandidateIn(closed, "bob", nostrtest.Content("it is over")))
+	n, err := f.Moderation.PruneTimeouts(t.Context(), clock.Assume(time.Now().Add(time.Minute)), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
 	require.Equal(t, 5, f.Count(`SELECT count(*) FROM ingest.moderation_actions WHERE action IN ('timeout', 'untimeout')`))

@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
@@ -107,8 +108,8 @@ func TestHold_KeepsTheMessagesOfADeletedChannel(t *testing.T) {
 	f := newHoldFixture(t)
 	f.MustAccept(f.Chat("bob", "hall", "evidence"))
 	f.Set(`{"legal_hold":true}`)
-	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteChannel, nostrtest.Channel("hall")))
-	_, err := f.Channels.SweepDeleted(t.Context(), time.Now().Add(time.Hour), 100)
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("hall")))
+	_, err := f.Channels.SweepDeleted(t.Context(), clock.Assume(time.Now().Add(time.Hour)), 100)
 	require.NoError(t, err)
 	require.Equal(t, []string{"-evidence"}, export(f, true))
 }
@@ -116,7 +117,7 @@ func TestHold_KeepsTheMessagesOfADeletedChannel(t *testing.T) {
 func TestHold_OutlastsItsEndByTheGracePeriod(t *testing.T) {
 	f := newHoldFixture(t)
 	release := func(after time.Duration) {
-		_, err := newServer(f).Release(t.Context(), time.Now().Add(after-retention.HoldGrace), 100)
+		_, err := newServer(f).Release(t.Context(), clock.Assume(time.Now().Add(after-retention.HoldGrace)), 100)
 		require.NoError(t, err)
 	}
 	f.Set(`{"legal_hold":true}`)

@@ -194,3 +194,40 @@ func TestLag_GrowsUntilSweepFinishes(t *testing.T) {
 	f.sweep()
 	require.Zero(t, lag())
 }
+
+// confirmAgo makes it look as if the database's clock had jumped ahead by the given interval.
+func (f retentionFixture) confirmAgo(interval string) {
+	f.exec(`INSERT INTO public.apiary_clock VALUES (1, now() - $1::interval, now() - $1::interval)`, interval)
+	f.exec(`UPDATE ingest.communities SET retention_due_at = public.confirmed_now()`)
+}
+
+func TestSweep_GoesByTheConfirmedTime(t *testing.T) {
+	f := newRetentionFixture(t)
+	f.MustAccept(f.Chat("owner", "a", "due by the wall clock", nostrtest.CreatedAt(time.Now().AddDate(0, 0, -40).Unix())))
+	f.set("", 30, false)
+	f.confirmAgo("31 days")
+	deleted, found, err := f.server.Sweep(t.Context())
+	require.NoError(t, err)
+	require.True(t, found)
+	require.Zero(t, deleted)
+
+	_, err = f.server.ConfirmClock(t.Context(), httpapi.Caller{}, api.ClockConfirmation{Date: "2001-01-01"})
+	require.ErrorContains(t, err, "which is not on 2001-01-01")
+	today := api.ClockConfirmation{Date: time.Now().Format(time.DateOnly)}
+	_, err = f.server.ConfirmClock(t.Context(), httpapi.Caller{}, today)
+	require.NoError(t, err)
+	deleted, _, err = f.server.Sweep(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 1, deleted.Events)
+}
+
+func TestSweep_KeepsWhatWasSentWhileTheClockWasBehind(t *testing.T) {
+	f := newRetentionFixture(t)
+	shown := time.Now().AddDate(0, 0, -400)
+	kept := f.Chat("owner", "a", "sent today", nostrtest.CreatedAt(shown.Unix()))
+	f.MustAccept(kept, f.Chat("owner", "a", "old", nostrtest.CreatedAt(shown.AddDate(0, 0, 1).Unix())))
+	f.exec(`INSERT INTO public.apiary_clock_errors VALUES (400 * 24, $1, $2)`, shown.Add(-time.Hour), shown.Add(time.Hour))
+	f.set("", 30, false)
+	require.EqualValues(t, 1, f.sweep().Events)
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE id = $1`, kept.Event.ID[:]))
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -137,7 +138,7 @@ func TestCreate_ReusedIDGetsNewStateEvents(t *testing.T) {
 		require.NotNil(t, stateEvent(h.Fixture, "hall", nostr.KindChannelRoles))
 		requireSnapshots(h.Fixture, "hall")
 		for {
-			n, err := h.Channels.SweepDeleted(t.Context(), time.Now().Add(time.Minute), 100)
+			n, err := h.Channels.SweepDeleted(t.Context(), clock.Assume(time.Now().Add(time.Minute)), 100)
 			require.NoError(t, err)
 			if n == 0 {
 				break

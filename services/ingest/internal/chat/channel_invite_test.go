@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
@@ -34,7 +35,7 @@ func TestInvite_AdmitsToPrivateChannel(t *testing.T) {
 	_, err := h.Admin.Exec(t.Context(), `UPDATE ingest.channel_invites SET expires_at = now() - interval '1 minute'`)
 	require.NoError(t, err)
 	h.mustReject(channel.JoinDenied.Message, "carol", nostr.KindJoinRequest, code("open sesame"))
-	n, err := h.Channels.PruneInvites(t.Context(), time.Now(), 10)
+	n, err := h.Channels.PruneInvites(t.Context(), clock.Assume(time.Now()), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
 }

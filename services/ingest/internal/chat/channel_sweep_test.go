@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
@@ -19,7 +20,7 @@ WITH added AS (
     SELECT $1::bigint, id, now() - interval '1 day' FROM generate_series(1, 3) AS id
     UNION ALL SELECT $2, 4, now() - interval '1 hour' RETURNING 1)
 SELECT count(*) FROM added`, busy, quiet))
-	_, err := f.Channels.SweepDeleted(t.Context(), time.Now(), 10)
+	_, err := f.Channels.SweepDeleted(t.Context(), clock.Assume(time.Now()), 10)
 	require.NoError(t, err)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.deleted_channels WHERE community_id = $1`, quiet))
 	require.Equal(t, 2, f.Count(`SELECT count(*) FROM ingest.deleted_channels WHERE community_id = $1`, busy))

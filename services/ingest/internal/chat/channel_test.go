@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -83,7 +84,7 @@ WHERE e.channel_id IS NULL AND kind NOT IN (44100, 44101)`), "channel events mus
 	requireSnapshots(h.Fixture, "hall")
 
 	sweep := func(before time.Time) int {
-		n, err := h.Channels.SweepDeleted(t.Context(), before, 3)
+		n, err := h.Channels.SweepDeleted(t.Context(), clock.Assume(before), 3)
 		require.NoError(t, err)
 		return n
 	}
@@ -133,7 +134,7 @@ func TestPreviousRequired_RejectsUnknownReferences(t *testing.T) {
 func TestArchiveIdle_ArchivesAfterTTL(t *testing.T) {
 	h := newChannelFixture(t, nostrtest.Tag("ttl", "600"))
 	sweep := func(after time.Duration) {
-		_, err := h.Channels.ArchiveIdle(t.Context(), time.Now().Add(after), 10)
+		_, err := h.Channels.ArchiveIdle(t.Context(), clock.Assume(time.Now().Add(after)), 10)
 		require.NoError(t, err)
 	}
 	archived := func() int { return h.Count(`SELECT count(*) FROM ingest.channels WHERE archived_at IS NOT NULL`) }

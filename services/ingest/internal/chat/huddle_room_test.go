@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -166,7 +167,7 @@ func TestHuddle_ExpiresPeersAndEnds(t *testing.T) {
 	carol := f.join("carol", id, uuid.NewString()).GetPeers()[1]
 	require.Equal(t, []uint32{1, 1}, []uint32{carol.GetIndex(), carol.GetEpoch()}, "bob still has index 0")
 
-	archived, err := f.Channels.ArchiveIdle(t.Context(), time.Now().Add(2*time.Hour), 10)
+	archived, err := f.Channels.ArchiveIdle(t.Context(), clock.Assume(time.Now().Add(2*time.Hour)), 10)
 	require.NoError(t, err)
 	require.Zero(t, archived)
 

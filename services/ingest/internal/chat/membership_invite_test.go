@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
@@ -61,7 +62,7 @@ func TestInvite_Lifecycle(t *testing.T) {
 	_, err = claim(closed, "carol", mint(time.Hour, 0).Code)
 	require.ErrorIs(t, err, membership.ErrBanned)
 
-	n, err := f.Members.PruneInvites(t.Context(), time.Now(), 10)
+	n, err := f.Members.PruneInvites(t.Context(), clock.Assume(time.Now()), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
 	_, err = f.Admin.Exec(t.Context(), `INSERT INTO ingest.invites (community_id, code_hash, role, created_by, expires_at)

@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -28,7 +29,7 @@ func TestConsume_RejectsReplay(t *testing.T) {
 	require.ErrorIs(t, credential.Consume(t.Context(), f.Events.DB, 999, nostr.ID{1}, at, ""), txn.ErrNoCommunity)
 	server := &credential.Server{DB: f.Events}
 	for _, want := range []int{1, 0} {
-		removed, err := server.PruneConsumed(t.Context(), at.Add(time.Second), 10)
+		removed, err := server.PruneConsumed(t.Context(), clock.Assume(at.Add(time.Second)), 10)
 		require.NoError(t, err)
 		require.Equal(t, want, removed)
 	}

@@ -287,6 +287,10 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 			"operator", `host.released host:retired.example`,
 		},
 		{
+			operation(api.ConfirmClock, api.ClockConfirmation{Date: time.Now().Format(time.DateOnly)}),
+			"operator", `clock.confirmed clock previous=\S+`,
+		},
+		{
 			operation(api.TransferCommunity, api.TransferRequest{CommunityRef: ref, NewOwner: bobHex, AnyOwner: true}),
 			"operator", `community.transferred community owner=bob previous_owner=\w+ previous_owner_role=member`,
 		},
@@ -318,7 +322,8 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 		}
 		for _, r := range records {
 			require.Equal(t, actor, r.GetActor(), name)
-			require.Equal(t, r.GetAction() == string(audit.HostReleased), r.GetCommunity() == 0, name)
+			isRelayWide := r.GetAction() == string(audit.HostReleased) || r.GetAction() == string(audit.ClockConfirmed)
+			require.Equal(t, isRelayWide, r.GetCommunity() == 0, name)
 		}
 	}
 

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
@@ -241,7 +242,7 @@ func TestAudit_RecordsIndirectChannelChanges(t *testing.T) {
 	)
 	f.next()
 	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
-	_, err := f.Channels.ArchiveIdle(t.Context(), time.Now().Add(time.Hour), 10)
+	_, err := f.Channels.ArchiveIdle(t.Context(), clock.Assume(time.Now().Add(time.Hour)), 10)
 	require.NoError(t, err)
 	require.Equal(t, []string{
 		"channel_member.set pubkey:bob #shared cause=succession role=owner",

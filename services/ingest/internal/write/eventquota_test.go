@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/quota"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -166,7 +167,7 @@ SELECT sum(size + 512) FROM (SELECT size FROM ingest.events UNION ALL SELECT siz
 	requireExact("legal hold")
 
 	f.Set(`{"legal_hold":false}`)
-	_, err = (&retention.Holds{DB: f.Events}).Release(t.Context(), time.Now().Add(time.Hour), 10)
+	_, err = (&retention.Holds{DB: f.Events}).Release(t.Context(), clock.Assume(time.Now().Add(time.Hour)), 10)
 	require.NoError(t, err)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.held_events`))
 	requireExact("release")

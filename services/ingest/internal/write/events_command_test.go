@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
@@ -20,10 +21,10 @@ func TestPruneCommands_KeepsReplayableIDs(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	v := f.Submit(f.Command(f.Community, "owner", nostr.KindRelayAddMember, storetest.P("alice")))
 	require.True(t, v.Accepted())
-	n, err := f.Events.PruneCommands(t.Context(), time.Now(), 10)
+	n, err := f.Events.PruneCommands(t.Context(), clock.Assume(time.Now()), 10)
 	require.NoError(t, err)
 	require.Zero(t, n, "the command can still be replayed")
-	n, err = f.Events.PruneCommands(t.Context(), time.Now().Add(policy.CommandRetention+time.Second), 10)
+	n, err = f.Events.PruneCommands(t.Context(), clock.Assume(time.Now().Add(policy.CommandRetention+time.Second)), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -22,7 +23,7 @@ func TestSweepExpired_ErasesEditsOfRemovedMessages(t *testing.T) {
 		f.Chat("alice", "c", "new", edit, storetest.E(deleted)), f.Chat("alice", "c", "new", edit, storetest.E(expiring)),
 		f.ValidatedEvent("alice", storetest.Deletion(storetest.E(deleted))...))
 	editsAfterSweep := func(now time.Time) int {
-		_, err := f.Events.SweepExpired(t.Context(), now, 10)
+		_, err := f.Events.SweepExpired(t.Context(), clock.Assume(now), 10)
 		require.NoError(t, err)
 		return f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 40003`)
 	}

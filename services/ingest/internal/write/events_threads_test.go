@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
@@ -371,7 +372,7 @@ func TestErase_RemovesCountsWithThread(t *testing.T) {
 	v := f.Submit(f.Command(f.Community, "owner", nostr.KindDeleteChannel, nostrtest.Channel("general")))
 	require.Equal(t, policy.Verdict{}, v)
 	for {
-		n, err := f.Channels.SweepDeleted(t.Context(), time.Now().Add(time.Minute), 1)
+		n, err := f.Channels.SweepDeleted(t.Context(), clock.Assume(time.Now().Add(time.Minute)), 1)
 		require.NoError(t, err)
 		if n == 0 {
 			break

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
 )
@@ -29,7 +30,7 @@ SELECT $1, 'ban', $2, now() - $4::interval FROM generate_series(1, $3)`, communi
 	write(other, 20, "3 years")
 	year := time.Now().AddDate(-1, 0, 0)
 	prune := func(limit int) int {
-		n, err := modlog.Prune(t.Context(), f.Events.DB, year, limit)
+		n, err := modlog.Prune(t.Context(), f.Events.DB, clock.Assume(year), limit)
 		require.NoError(t, err)
 		return n
 	}

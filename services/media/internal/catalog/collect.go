@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
@@ -21,10 +22,21 @@ const collectLease = 5 * time.Minute
 
 // A backup still needs the objects that were deleted after its snapshot.
 var sqlLeaseGarbage = stmt.Query2[time.Duration, int, string](`
-UPDATE media.garbage SET collecting = true, due_at = now() + $1::interval
+UPDATE media.garbage SET collecting = true, due_at = public.confirmed_now() + $1::interval
 WHERE NOT (SELECT ingest.backup_running()) AND object_key = ANY (ARRAY(
-    SELECT object_key FROM media.garbage WHERE due_at <= now() ORDER BY due_at LIMIT $2 FOR UPDATE SKIP LOCKED))
+    SELECT object_key FROM media.garbage WHERE due_at <= (SELECT public.confirmed_now())
+    ORDER BY due_at LIMIT $2 FOR UPDATE SKIP LOCKED))
 RETURNING object_key`, stmt.Uses("garbage_due"))
+
+// Resets returns the stored times that would stop media's periodic work after a clock that was ahead has been
+// corrected.
+func Resets() []clock.Reset { return resets }
+
+var resets = []clock.Reset{
+	clock.Limit("media.garbage", "due_at", reservationTTL),
+	clock.Limit("media.repositories", "orphaned_at", 0),
+	clock.Due("media.repositories", "repack_at", 24*time.Hour), // longer than the backoff of a failing repack
+}
 
 type purgeUserArgs struct {
 	commitlog.Purge

@@ -43,7 +43,8 @@ WHERE (community_id, name) = (
     SELECT community_id, name FROM media.repositories WHERE repack_at <= now() AND community_id + 0 = (
         SELECT community_id + 0 FROM media.repositories WHERE repack_at <= now() GROUP BY 1 ORDER BY random() LIMIT 1)
     ORDER BY repack_at LIMIT 1 FOR UPDATE SKIP LOCKED)
-RETURNING community_id AS community, name`, stmt.Uses("repositories_repack"))
+RETURNING community_id AS community, name`, stmt.Uses("repositories_repack"),
+	stmt.WallClock("a repack loses nothing"))
 
 type finishRepackArgs struct {
 	Community tenant.ID
@@ -55,7 +56,8 @@ var sqlFinishRepack = stmt.Exec[finishRepackArgs](`
 	UPDATE media.repositories SET repack_at = NULL, repack_attempts = 0` + whereRepository + ` AND refs = @refs`)
 
 // Until then, announcing the repository again restores it.
-const isExpired = `orphaned_at < now() - interval '7 days'`
+const isExpired = `orphaned_at < (SELECT public.confirmed_now()) - interval '7 days'
+    AND NOT public.is_backdated(orphaned_at, (SELECT public.confirmed_now()) - interval '7 days')`
 
 // Pack describes an immutable object that holds a Git pack followed by its index.
 type Pack struct {
@@ -182,19 +184,26 @@ SELECT community_id AS community, name FROM media.repositories WHERE `+isExpired
 var sqlDeleteOrphan = stmt.Exec[RepositoryID](`
 DELETE FROM media.repositories` + whereRepository + ` AND ` + isExpired)
 
-// DeleteOrphans removes a batch of repositories that their owners deleted over a week ago.
-func (c *Catalog) DeleteOrphans(ctx context.Context) error {
+// DeleteOrphans removes a batch of repositories that their owners deleted over a week ago, and returns
+// their number.
+func (c *Catalog) DeleteOrphans(ctx context.Context) (deleted int, err error) {
 	ids, err := sqlOrphans(batchSize).All(ctx, c.DB)
 	for _, id := range ids {
-		err = errors.Join(err, c.locked(ctx, id.Community, func(tx pgx.Tx) error {
+		var found bool
+		deleteErr := c.locked(ctx, id.Community, func(tx pgx.Tx) error {
 			tag, err := sqlDeleteOrphan(id).Exec(ctx, tx)
-			if err != nil || tag.RowsAffected() == 0 {
+			found = tag.RowsAffected() > 0
+			if err != nil || !found {
 				return err
 			}
 			return commitlog.AppendAudit(ctx, tx, &busv1.AuditRecord{
 				Community: int64(id.Community), Action: "repository.deleted", ObjectType: "repository", ObjectId: id.Name,
 			})
-		}))
+		})
+		if found && deleteErr == nil {
+			deleted++
+		}
+		err = errors.Join(err, deleteErr)
 	}
-	return err
+	return deleted, err
 }

@@ -180,7 +180,8 @@ func TestCatalog_DeletesRepositories(t *testing.T) {
 			for _, days := range []int{6, 8} {
 				require.Len(f, f.collect(), 1)
 				f.exec(`UPDATE media.repositories SET orphaned_at = now() - make_interval(days => $1)`, days)
-				require.NoError(f, f.catalog.DeleteOrphans(f.Context()))
+				_, err := f.catalog.DeleteOrphans(f.Context())
+				require.NoError(f, err)
 			}
 		},
 		"community": func(f *fixture) {

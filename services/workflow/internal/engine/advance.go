@@ -22,6 +22,10 @@ UPDATE workflow.runs SET outbox = NULL WHERE id = $1 AND revision = $2`)
 // advance performs one transition of a run, or returns how long to wait until one is due.
 func (e *Engine) advance(ctx context.Context, job advanceArgs, attempt int) (wait time.Duration, err error) {
 	r, err := e.load(ctx, job.Run)
+	if err != nil {
+		return 0, err
+	}
+	redated, err := e.redate(ctx, r)
 	switch {
 	case err != nil:
 		return 0, err
@@ -35,6 +39,7 @@ func (e *Engine) advance(ctx context.Context, job advanceArgs, attempt int) (wai
 		r.end(api.StatusCanceled, errSuspended)
 	case attempt > maxCrashes:
 		r.end(api.StatusFailed, errCrashed)
+	case redated: // commit the new time first, because the IDs of the step's events depend on it
 	case r.status == api.StatusRunning:
 		if wait = e.throttle(r); wait == 0 {
 			err = e.runStep(ctx, r)

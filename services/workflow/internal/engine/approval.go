@@ -61,9 +61,11 @@ type approvalOutcomeRow struct {
 	Note     string
 }
 
-// sqlApprovalOutcome returns the outcome, after expiring a pending approval if $2 is true.
-var sqlApprovalOutcome = stmt.Query2[nostr.ID, bool, approvalOutcomeRow](`
-UPDATE workflow.approvals SET status = CASE WHEN status = 'pending' AND $2 THEN 'expired' ELSE status END
+// sqlApprovalOutcome returns the outcome, after expiring a pending approval if $2 is true and the confirmed
+// time has reached $3. Expiry fails the run, whereas ingest refuses a late decision by the wall clock.
+var sqlApprovalOutcome = stmt.Query3[nostr.ID, bool, time.Time, approvalOutcomeRow](`
+UPDATE workflow.approvals
+SET status = CASE WHEN status = 'pending' AND $2 AND $3 <= public.confirmed_now() THEN 'expired' ELSE status END
 WHERE ref = $1 RETURNING status, coalesce(encode(decided_by, 'hex'), '') AS approver, note`)
 
 var sqlRunAwaiting = stmt.Query1[string, advanceArgs](`
@@ -127,11 +129,14 @@ func queueApprovalChanges(b *pgx.Batch, r *run) {
 func (e *Engine) resumeApproval(ctx context.Context, r *run, remaining time.Duration) (time.Duration, error) {
 	ref := api.ApprovalRef(r.stepKey())
 	var row approvalOutcomeRow
-	if err := sqlApprovalOutcome(ref, remaining <= 0).Scan(ctx, e.db, &row); err != nil {
+	if err := sqlApprovalOutcome(ref, remaining <= 0, r.WakeAt).Scan(ctx, e.db, &row); err != nil {
 		return 0, fmt.Errorf("read approval: %w", err)
 	}
-	if row.Status == api.StatusPending {
+	switch {
+	case row.Status == api.StatusPending && remaining > 0:
 		return remaining, nil
+	case row.Status == api.StatusPending: // the expiry is not confirmed yet; the wait doubles with each attempt
+		return min(max(-remaining, time.Millisecond), time.Hour), nil
 	}
 	granted := row.Status == api.StatusGranted
 	r.result().Output = fields{

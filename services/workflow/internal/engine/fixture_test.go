@@ -16,6 +16,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -78,7 +79,7 @@ func (f *fixture) PublishAsRelay(
 
 func (f *fixture) pruneAt(now time.Time) {
 	f.Helper()
-	more, err := f.prune(f.Context(), now)
+	more, err := f.Prune(f.Context(), f.log, clock.Assume(now))
 	require.NoError(f, err)
 	require.False(f, more)
 }

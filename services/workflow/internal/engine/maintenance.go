@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	"github.com/apiary-relay/apiary/services/workflow/internal/sweep"
 )
 
@@ -44,20 +47,24 @@ AND NOT EXISTS (SELECT FROM workflow.runs r WHERE r.definition = t.definition AN
         AND a.created_at < @before))`
 )
 
-var sqlPruneRuns = stmt.Query1[time.Time, bool](sweep.Delete("runs", `completed_at < $1`), stmt.Uses("runs_completed"))
+var sqlPruneRuns = stmt.Query1[clock.Time, sweep.Batch](
+	sweep.Delete("runs", `completed_at < $1 AND NOT public.is_backdated(completed_at, $1)`), stmt.Uses("runs_completed"))
 
-var sqlPruneRunsOfDeleted = stmt.Query0[bool](
+var sqlPruneRunsOfDeleted = stmt.Query0[sweep.Batch](
 	sweep.Delete("runs", whereRunOfDeleted), stmt.Scans("definitions"), stmt.Uses("runs_history"))
 
-var sqlPruneDefinitions = stmt.Query0[bool](sweep.Delete("definitions", whereDeleted), stmt.Scans("definitions"))
+var sqlPruneDefinitions = stmt.Query0[sweep.Batch](
+	sweep.Delete("definitions", whereDeleted), stmt.Scans("definitions"))
 
-var sqlPruneVersions = stmt.Query1[time.Time, bool](
+var sqlPruneVersions = stmt.Query1[clock.Time, sweep.Batch](
 	sweep.Delete("versions", whereUnusedVersion), stmt.Scans("versions"), stmt.Uses("runs_history"))
 
-var sqlPurgeRuns = stmt.Query[sweep.Scope, bool](sweep.Delete("runs", wherePurgedRun),
+var sqlPurgeRuns = stmt.Query[sweep.Scope, sweep.Batch](
+	sweep.Delete("runs", wherePurgedRun),
 	stmt.Uses("approvals_run_id_step_index_key", "runs_history"), stmt.ScansCommunity("definitions"))
 
-var sqlPurgeDefinitions = stmt.Query[sweep.Scope, bool](sweep.Delete("definitions", wherePurgedDefinition),
+var sqlPurgeDefinitions = stmt.Query[sweep.Scope, sweep.Batch](
+	sweep.Delete("definitions", wherePurgedDefinition),
 	stmt.ScansCommunity("definitions"))
 
 // Tick calls tick on one replica, so that the limits on schedules do not grow with their number.
@@ -86,13 +93,10 @@ func (e *Engine) tick(ctx context.Context, now time.Time) error {
 	return errors.Join(append(errs, err)...)
 }
 
-// Prune deletes a batch of expired runs, unused versions and rows of deleted workflows. It is a
-// lifecycle.Step.
-func (e *Engine) Prune(ctx context.Context) (more bool, err error) { return e.prune(ctx, time.Now()) }
-
-func (e *Engine) prune(ctx context.Context, now time.Time) (more bool, err error) {
+// Prune deletes a batch of expired runs, unused versions and rows of deleted workflows.
+func (e *Engine) Prune(ctx context.Context, log *slog.Logger, now clock.Time) (more bool, err error) {
 	cutoff := now.Add(-e.cfg.RunRetention)
-	return sweep.Prune(ctx, e.db,
+	return sweep.Prune(ctx, e.db, log, telemetry.LevelNotice,
 		sqlPruneRuns(cutoff),
 		sqlPruneRunsOfDeleted(),
 		sqlPruneDefinitions(),

@@ -77,7 +77,7 @@ SELECT key FROM (
     FROM workflow.live_definitions WHERE public.by_deadline(next_fire_at) AND next_fire_at <= $1
 ) AS due WHERE round <= $3
 ORDER BY row_number() OVER (PARTITION BY community_id ORDER BY round, next_fire_at), next_fire_at LIMIT $2`,
-	stmt.Uses("definitions_due"))
+	stmt.Uses("definitions_due"), stmt.WallClock("resetSchedules undoes an early run"))
 
 type recordSkipArgs struct {
 	Workflow  uuid.UUID

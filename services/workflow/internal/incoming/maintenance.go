@@ -2,8 +2,9 @@ package incoming
 
 import (
 	"context"
-	"time"
+	"log/slog"
 
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/workflow/internal/sweep"
@@ -17,23 +18,23 @@ const (
     OR creator = @user AND created_at < @before)`
 )
 
-var sqlPruneWebhookDeliveries = stmt.Query1[time.Time, bool](sweep.Delete("webhook_deliveries", `expires_at < $1`),
+var sqlPruneWebhookDeliveries = stmt.Query1[clock.Time, sweep.Batch](
+	sweep.Delete("webhook_deliveries", `expires_at < $1`),
 	stmt.Uses("webhook_deliveries_expiry"))
 
-var sqlPruneWebhookThreads = stmt.Query1[time.Time, bool](
+var sqlPruneWebhookThreads = stmt.Query1[clock.Time, sweep.Batch](
 	sweep.Delete("webhook_threads", `public.by_deadline(expires_at) AND expires_at < $1`),
 	stmt.Uses("webhook_threads_expiry"))
 
-var sqlPruneWebhooks = stmt.Query0[bool](sweep.Delete("webhooks", whereChannelDeleted), stmt.Scans("webhooks"))
+var sqlPruneWebhooks = stmt.Query0[sweep.Batch](
+	sweep.Delete("webhooks", whereChannelDeleted), stmt.Scans("webhooks"))
 
-var sqlPurgeWebhooks = stmt.Query[sweep.Scope, bool](
+var sqlPurgeWebhooks = stmt.Query[sweep.Scope, sweep.Batch](
 	sweep.Delete("webhooks", wherePurged), stmt.ScansCommunity("webhooks"))
 
-// Prune deletes a batch of expired deliveries and threads, and of deleted channels' webhooks. It is a
-// lifecycle.Step.
-func (s *Service) Prune(ctx context.Context) (more bool, err error) {
-	now := time.Now()
-	return sweep.Prune(ctx, s.db,
+// Prune deletes a batch of expired deliveries and threads, and of deleted channels' webhooks.
+func (s *Service) Prune(ctx context.Context, log *slog.Logger, now clock.Time) (more bool, err error) {
+	return sweep.Prune(ctx, s.db, log, slog.LevelInfo,
 		sqlPruneWebhookDeliveries(now),
 		sqlPruneWebhookThreads(now),
 		sqlPruneWebhooks(),

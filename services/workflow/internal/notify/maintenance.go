@@ -2,10 +2,12 @@ package notify
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/workflow/internal/sweep"
@@ -13,8 +15,9 @@ import (
 
 // Conditions for sweep.Delete.
 const (
-	// A renewal can still restore an overdue lease, and nobody would notice that push had stopped.
-	whereNotAdmitted = `workflow.community_role(community_id, pubkey) IS NULL
+	// A renewal can still restore an overdue lease, and nobody would notice that push had stopped. Leases
+	// expire by the wall clock, so nobody counts as a former member while that clock is not confirmed.
+	whereNotAdmitted = `(SELECT public.confirmed_now() = now()) AND workflow.community_role(community_id, pubkey) IS NULL
 AND NOT EXISTS (SELECT FROM workflow.overdue_leases l WHERE l.community_id = t.community_id
     AND l.pubkey = t.pubkey OFFSET 0)`
 
@@ -25,28 +28,41 @@ AND NOT EXISTS (SELECT FROM workflow.overdue_leases l WHERE l.community_id = t.c
 	wherePurgedCommunity = `community_id = $1 AND $2::bytea IS NULL`
 )
 
-var sqlPruneDevices = stmt.Query0[bool](sweep.Delete("devices", whereNotAdmitted), stmt.Scans("devices"))
+var sqlPruneDevices = stmt.Query0[sweep.Batch](
+	sweep.Delete("devices", whereNotAdmitted), stmt.Scans("devices"), stmt.WallClock("runs only while it is confirmed"))
 
-var sqlPruneEmailCodes = stmt.Query1[time.Time, bool](
+var sqlPruneEmailCodes = stmt.Query1[clock.Time, sweep.Batch](
 	sweep.Delete("email_codes", `created_at < $1`), stmt.Scans("email_codes"))
 
-var sqlPruneDigestItems = stmt.Query1[time.Time, bool](
+var sqlPruneDigestItems = stmt.Query1[clock.Time, sweep.Batch](
 	sweep.Delete("digest_items", `created_at < $1`), stmt.Scans("digest_items"))
 
-var sqlPurgeSubscribers = stmt.Query[sweep.Scope, bool](sweep.Delete("subscribers", wherePurgedSubscriber),
+// Resets returns the stored times that would stop notifications after a clock that was ahead has been corrected.
+func Resets() []clock.Reset { return resets }
+
+var resets = []clock.Reset{
+	clock.Due("workflow.email_addresses", "mail_after", emailDelay),
+	clock.Due("workflow.devices", "retry_at", 24*time.Hour), // a push service can ask for a long pause
+	clock.Due("workflow.subscribers", "active_until", activeFor),
+	clock.Limit("workflow.subscribers", "active_at", 0),
+	clock.Limit("workflow.email_codes", "created_at", 0),
+	clock.Limit("workflow.digest_items", "created_at", 0),
+}
+
+var sqlPurgeSubscribers = stmt.Query[sweep.Scope, sweep.Batch](
+	sweep.Delete("subscribers", wherePurgedSubscriber),
 	stmt.ScansCommunity("subscribers"))
 
-var sqlPurgeEmailCodes = stmt.Query2[tenant.ID, *nostr.PubKey, bool](sweep.Delete("email_codes", wherePurgedCommunity),
+var sqlPurgeEmailCodes = stmt.Query2[tenant.ID, *nostr.PubKey, sweep.Batch](
+	sweep.Delete("email_codes", wherePurgedCommunity),
 	stmt.ScansCommunity("email_codes"))
 
-var sqlPurgeNotificationSettings = stmt.Query2[tenant.ID, *nostr.PubKey, bool](
+var sqlPurgeNotificationSettings = stmt.Query2[tenant.ID, *nostr.PubKey, sweep.Batch](
 	sweep.Delete("notification_settings", wherePurgedCommunity))
 
-// Prune deletes a batch of former members' devices, and of old email codes and digest items. It is a
-// lifecycle.Step.
-func (s *Service) Prune(ctx context.Context) (more bool, err error) {
-	now := time.Now()
-	return sweep.Prune(ctx, s.db,
+// Prune deletes a batch of former members' devices, and of old email codes and digest items.
+func (s *Service) Prune(ctx context.Context, log *slog.Logger, now clock.Time) (more bool, err error) {
+	return sweep.Prune(ctx, s.db, log, slog.LevelInfo,
 		sqlPruneDevices(),
 		sqlPruneEmailCodes(now.Add(-24*time.Hour)),
 		sqlPruneDigestItems(now.Add(-7*24*time.Hour)),

@@ -1,11 +1,14 @@
 package notify
 
 import (
+	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 )
 
@@ -32,7 +35,7 @@ INSERT INTO ingest.leases (community_id, pubkey, until) VALUES
     ($1, sha256('gone'), now() - interval '8 days')`,
 		community)
 
-	more, err := f.Prune(t.Context())
+	more, err := f.Prune(t.Context(), slog.New(slog.DiscardHandler), clock.Assume(time.Now()))
 	require.NoError(t, err)
 	require.False(t, more)
 	require.ElementsMatch(t, []string{"member", "overdue"}, column[string](f, `SELECT id FROM workflow.devices`))

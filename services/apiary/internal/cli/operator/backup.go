@@ -85,7 +85,7 @@ func (c *Backup) Run(ctx context.Context, env command.Env) error {
 			return err
 		}
 		relay.Confirm(ctx, m)
-		return errors.Join(report(env, m, "created", file), c.prune(ctx, store, m))
+		return errors.Join(report(env, m, "created", file), c.prune(ctx, store, m, file))
 	})
 }
 
@@ -139,13 +139,14 @@ func (c *Backup) isDated(name string) bool {
 }
 
 // prune deletes the oldest dated files. It keeps them if the newest archive is empty, because the
-// database may have been lost.
-func (c *Backup) prune(ctx context.Context, store archiveStore, newest *backup.Manifest) error {
+// database may have been lost. Files that are dated after the new file are neither counted nor deleted. Either
+// their clock or this one is wrong, and counting them could delete the new file.
+func (c *Backup) prune(ctx context.Context, store archiveStore, newest *backup.Manifest, file string) error {
 	if c.Keep == 0 || len(newest.Communities) == 0 {
 		return nil
 	}
 	names, err := store.list(ctx, c.File) // sorted by name, and therefore by date
-	names = slices.DeleteFunc(names, func(name string) bool { return !c.isDated(name) })
+	names = slices.DeleteFunc(names, func(name string) bool { return !c.isDated(name) || name > filepath.Base(file) })
 	for ; err == nil && uint(len(names)) > c.Keep; names = names[1:] {
 		err = store.remove(ctx, filepath.Join(c.File, names[0]))
 	}

@@ -29,12 +29,28 @@ func TestBackup_DeletesOnlyObsoleteFiles(t *testing.T) {
 
 	require.NoError(t, c.removeAbandoned())
 	require.NoFileExists(t, killed)
-	require.NoError(t, c.prune(t.Context(), files{}, &backup.Manifest{}))
+	require.NoError(t, c.prune(t.Context(), files{}, &backup.Manifest{}, newest))
 	require.FileExists(t, old, "an empty archive replaces nothing")
-	require.NoError(t, c.prune(t.Context(), files{}, &backup.Manifest{Communities: []backup.Community{{}}}))
+	require.NoError(t, c.prune(t.Context(), files{}, &backup.Manifest{Communities: []backup.Community{{}}}, newest))
 	require.NoFileExists(t, old)
 	require.FileExists(t, newest)
 	require.FileExists(t, running)
+}
+
+func TestBackup_KeepsTheNewFileAfterAWrongClock(t *testing.T) {
+	c := &Backup{File: t.TempDir(), Keep: 1}
+	create := func(year int) string {
+		name := filepath.Join(c.File, c.namePrefix()+time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC).Format(nameLayout))
+		require.NoError(t, os.WriteFile(name, nil, 0o600))
+		return name
+	}
+	old := create(2026)
+	ahead := create(2030)
+	newest := create(2027)
+	require.NoError(t, c.prune(t.Context(), files{}, &backup.Manifest{Communities: []backup.Community{{}}}, newest))
+	require.FileExists(t, newest)
+	require.FileExists(t, ahead)
+	require.NoFileExists(t, old)
 }
 
 func TestBucket_KeepsOnlyCompleteAndRecentArchives(t *testing.T) {
@@ -56,7 +72,7 @@ func TestBucket_KeepsOnlyCompleteAndRecentArchives(t *testing.T) {
 	_, err = write(3, io.ErrUnexpectedEOF)
 	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
 
-	require.NoError(t, c.prune(t.Context(), store, &backup.Manifest{Communities: []backup.Community{{}}}))
+	require.NoError(t, c.prune(t.Context(), store, &backup.Manifest{Communities: []backup.Community{{}}}, newest))
 	names, err := store.list(t.Context(), c.File)
 	require.NoError(t, err)
 	require.Equal(t, []string{newest}, names)

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
@@ -85,6 +87,7 @@ FROM ingest.key_rotations
 WHERE retired_at > (
     SELECT snapshot_at FROM ingest.backup_state WHERE id = 1 AND snapshot_at > now() - interval '36 hours')`,
 	stmt.Scans("relay_keys", "escrow_secrets", "signing_keys"))
+const day = 24 * time.Hour
 
 // maxLag is how far behind a consumer may be.
 const maxLag = 5 * time.Minute
@@ -141,7 +144,25 @@ func checkClock(ctx context.Context, db *pgxpool.Pool) (findings, error) {
 	if err := sqlClock().Scan(ctx, db, &remote); err != nil {
 		return nil, err
 	}
-	return clusterstatus.CheckSkew("Postgres", "ingest", clusterstatus.Skew(before, remote, time.Now())), nil
+	found := clusterstatus.CheckSkew("Postgres", "ingest", clusterstatus.Skew(before, remote, time.Now()))
+	reading, err := clock.Read(ctx, db)
+	offset := reading.Offset()
+	if err != nil || offset.Abs() <= clock.Tolerance {
+		return found, err
+	}
+	direction := "ahead of"
+	if offset < 0 {
+		direction = "behind"
+	}
+	amount := english.Plural(int(offset.Abs().Round(time.Hour)/time.Hour), "hour", "")
+	if offset.Abs() >= 2*day {
+		amount = english.Plural(int(offset.Abs().Round(day)/day), "day", "")
+	}
+	return append(found, clusterstatus.Warning(
+		fmt.Sprintf("the clock of Postgres shows %s, which is %s %s the confirmed time, so deletion by age is held back",
+			reading.Wall.UTC().Format(time.DateOnly), amount, direction),
+		`If the clock is wrong, correct it. If it is right, as after a long stop or a restore, run `+
+			`"apiary clock confirm YYYY-MM-DD" with today's date.`)), nil
 }
 
 func checkConsumers(ctx context.Context, db *pgxpool.Pool) (found findings, _ error) {

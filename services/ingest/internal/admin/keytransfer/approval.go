@@ -98,7 +98,8 @@ SET successor = @successor, mode = @mode, recovery_code = @code_text, approved_a
 	stmt.ScansCommunity("transfer_approvals"))
 
 var sqlExpireApprovals = stmt.Exec2[tenant.ID, time.Duration](`
-DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND approved_at < now() - $2::interval`,
+DELETE FROM ingest.transfer_approvals
+WHERE community_id = $1 AND approved_at < (SELECT public.confirmed_now()) - $2::interval`,
 	stmt.ScansCommunity("transfer_approvals"))
 
 var sqlClearApprovals = stmt.Exec2[tenant.ID, nostr.PubKey](`

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
@@ -68,17 +68,19 @@ SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = exc
 
 var sqlExpiredBans = stmt.Query1[int, tenant.ID](`
 SELECT community_id FROM (
-    SELECT * FROM ingest.banned_pubkeys WHERE public.by_deadline(expires_at) AND expires_at <= now() OFFSET 0
+    SELECT * FROM ingest.banned_pubkeys
+    WHERE public.by_deadline(expires_at) AND expires_at <= (SELECT public.confirmed_now()) OFFSET 0
 ) AS due GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`, stmt.Uses("banned_pubkeys_expiry"))
 
 // The limit keeps the events about the restored members within one bus message.
 var sqlDeleteExpiredBans = stmt.Query1[tenant.ID, liftedBan](`
 DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = ANY (ARRAY(
-    SELECT pubkey FROM ingest.banned_pubkeys WHERE community_id = $1 AND expires_at <= now() LIMIT 100))
+    SELECT pubkey FROM ingest.banned_pubkeys WHERE community_id = $1
+        AND expires_at <= (SELECT public.confirmed_now()) LIMIT 100))
 RETURNING pubkey, former_role AS role, former_channels AS channels, former_groups AS groups`,
 	stmt.ScansCommunity("banned_pubkeys"))
 
-var sqlPruneTimeouts = stmt.Exec2[time.Time, int](`
+var sqlPruneTimeouts = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.timeouts WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.timeouts
     WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
@@ -246,6 +248,6 @@ func (s *Store) ExpireBans(ctx context.Context, limit int) (int, error) {
 
 // PruneTimeouts deletes up to limit timeouts that ended before the given time and returns the
 // number deleted.
-func (s *Store) PruneTimeouts(ctx context.Context, before time.Time, limit int) (int, error) {
+func (s *Store) PruneTimeouts(ctx context.Context, before clock.Time, limit int) (int, error) {
 	return s.db.Prune(ctx, "prune timeouts", sqlPruneTimeouts(before, limit))
 }

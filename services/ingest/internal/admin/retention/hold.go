@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -55,11 +56,12 @@ SELECT seq, committed_at AS received_at, deleted_at, body FROM (
 ) AS page
 WHERE bytes_before < @page_bytes ORDER BY seq`, stmt.Uses("events_pkey", "held_events_pkey"))
 
-var sqlRelease = stmt.Exec2[time.Time, int](`
+var sqlRelease = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.held_events WHERE ctid = ANY (ARRAY(
     SELECT h.ctid FROM ingest.communities c
     CROSS JOIN LATERAL (SELECT h.ctid FROM ingest.held_events h WHERE h.community_id = c.id LIMIT $2) AS h
-    WHERE NOT c.legal_hold AND c.hold_changed_at < $1 LIMIT $2))`, stmt.Scans("communities"),
+    WHERE NOT c.legal_hold AND c.hold_changed_at < $1 AND NOT public.is_backdated(c.hold_changed_at, $1)
+    LIMIT $2))`, stmt.Scans("communities"),
 	stmt.Uses("held_events_pkey"))
 
 var sqlCountHolds = stmt.Query0[int64](`
@@ -121,7 +123,7 @@ func readHeld(ctx context.Context, r txn.Reader, in api.HoldQuery) (page api.Hol
 
 // Release deletes up to limit events of the holds that ended before the given time, and returns their
 // number.
-func (s *Holds) Release(ctx context.Context, before time.Time, limit int) (int, error) {
+func (s *Holds) Release(ctx context.Context, before clock.Time, limit int) (int, error) {
 	return s.DB.Prune(ctx, "release held events", sqlRelease(before, limit))
 }
 

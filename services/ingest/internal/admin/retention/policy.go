@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -25,14 +28,13 @@ import (
 )
 
 type policyRow struct {
-	Now      int64
 	Days     int32
 	Channels map[int64]*channelPolicy
 }
 
 // sqlPolicy returns the channels that have their own period, and channel $2.
 var sqlPolicy = stmt.Query2[tenant.ID, string, policyRow](`
-SELECT extract(epoch FROM now())::bigint AS now, retention_days AS days, (
+SELECT retention_days AS days, (
     SELECT json_object_agg(id, json_build_object('H', h, 'Days', coalesce(retention_days, -1)))
     FROM ingest.channels WHERE community_id = $1 AND public.whole_community(community_id)
         AND (retention_days IS NOT NULL OR h = $2)) AS channels
@@ -49,12 +51,14 @@ const never = math.MinInt64
 type Server struct {
 	DB          *events.Store
 	Communities *communities.Store
+	// Log, if set, receives what each sweep has deleted.
+	Log *slog.Logger
 }
 
 // policy holds a community's retention periods.
 type policy struct {
 	community tenant.ID
-	now       int64 // by the database's clock, in Unix seconds
+	now       clock.Time
 	days      int32
 	channels  map[int64]*channelPolicy
 }
@@ -72,7 +76,8 @@ func readPolicy(ctx context.Context, db stmt.DB, community tenant.ID, channel st
 	case err != nil:
 		return nil, fmt.Errorf("read retention policy: %w", err)
 	}
-	return &policy{community: community, now: row.Now, days: row.Days, channels: row.Channels}, nil
+	now, err := clock.Now(ctx, db)
+	return &policy{community: community, now: now, days: row.Days, channels: row.Channels}, err
 }
 
 // set changes the period of a channel that was passed to readPolicy, or of the community.
@@ -93,16 +98,27 @@ func (p *policy) set(channel string, days int32) error {
 	return fault.New(fault.NotFound, "no channel has this ID")
 }
 
-// cutoff returns the time before which a channel's history has expired. 0 means no channel.
-func (p *policy) cutoff(channel int64) int64 {
-	days := p.days
+// period returns the number of days for which a channel's history is kept. 0 means no channel.
+func (p *policy) period(channel int64) int32 {
 	if c := p.channels[channel]; c != nil && c.Days != retention.Default {
-		days = c.Days
+		return c.Days
 	}
+	return p.days
+}
+
+// cutoff returns the time before which a channel's history can have expired, in Unix seconds.
+func (p *policy) cutoff(channel int64) int64 {
+	days := p.period(channel)
 	if days == retention.Forever {
 		return never
 	}
-	return p.now - int64(days)*retention.Day
+	return p.now.Unix() - int64(days)*retention.Day
+}
+
+// isPastPeriod reports whether an event or a file with the given time, in Unix seconds, has outlived a
+// channel's period. Unlike a comparison with cutoff, it allows for a clock that was behind at that time.
+func (p *policy) isPastPeriod(at, channel int64) bool {
+	return at < p.cutoff(channel) && p.now.AddDays(-int(p.period(channel))).After(time.Unix(at, 0))
 }
 
 func (p *policy) latestCutoff() int64 {
@@ -118,7 +134,7 @@ func (p *policy) expires(e *event) bool {
 	if e.kind.IsGiftWrap() { // senders backdate them (NIP-17)
 		sentAt += int64(kind.Of(e.kind).MaxAge.Seconds())
 	}
-	return sentAt < p.cutoff(e.channel) && !retention.Keeps(e.kind)
+	return p.isPastPeriod(sentAt, e.channel) && !retention.Keeps(e.kind)
 }
 
 // Handle registers the operator's operations. A community's own period is one of its settings.
@@ -126,6 +142,7 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	httpapi.Handle(m, api.GetRetention, s.Get)
 	httpapi.Handle(m, api.SetChannelRetention, s.SetChannel)
 	httpapi.Handle(m, api.PreviewRetention, s.Preview)
+	httpapi.Handle(m, api.ConfirmClock, s.ConfirmClock)
 }
 
 // Get implements api.GetRetention.

@@ -2,15 +2,17 @@ package retention
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/model/retention"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 )
 
 func TestPolicy_AllowsForBackdatedGiftWraps(t *testing.T) {
-	p := &policy{now: 10 * retention.Day, days: 1}
+	p := &policy{now: clock.Assume(time.Unix(10*retention.Day, 0)), days: 1}
 	require.True(t, p.expires(&event{kind: nostr.KindText, createdAt: 8 * retention.Day}))
 	require.False(t, p.expires(&event{kind: nostr.KindGiftWrap, createdAt: 7 * retention.Day}))
 	require.True(t, p.expires(&event{kind: nostr.KindGiftWrap, createdAt: 7*retention.Day - 1}))

@@ -145,7 +145,7 @@ func (f *findings) loadOldFiles(ctx context.Context, conn *pgx.Conn) error {
 			return err
 		}
 		for _, row := range rows {
-			f.files[row.SHA256] = &file{size: row.Size, uploadedAt: row.SignedAt, expired: row.SignedAt < f.cutoff(0)}
+			f.files[row.SHA256] = &file{size: row.Size, uploadedAt: row.SignedAt, expired: f.isPastPeriod(row.SignedAt, 0)}
 			hash = row.SHA256[:]
 		}
 		if len(rows) < ReadPage {
@@ -161,7 +161,7 @@ func (f *findings) add(e *event) {
 	}
 	f.events++
 	for hash := range hashes(e.raw) {
-		if old := f.files[hash]; old != nil && old.uploadedAt < f.cutoff(e.channel) {
+		if old := f.files[hash]; old != nil && f.isPastPeriod(old.uploadedAt, e.channel) {
 			old.expired = true
 		}
 	}

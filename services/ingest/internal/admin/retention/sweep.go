@@ -14,8 +14,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -24,6 +26,8 @@ import (
 const (
 	// Lease is how long one replica may sweep a community before another one takes over.
 	Lease = time.Hour
+	// Interval is the time between two sweeps of a community. sqlFinish repeats it.
+	Interval = 24 * time.Hour
 	// deletePage limits how long the community stays locked.
 	deletePage = 200
 )
@@ -36,11 +40,12 @@ type leaseRow struct {
 	RetentionDueAt time.Time
 }
 
+// sqlLease goes by the confirmed time, so that a wrong clock cannot skip the delay after a change of policy.
 var sqlLease = stmt.Query1[time.Duration, leaseRow](`
-UPDATE ingest.communities SET retention_due_at = now() + $1::interval,
-    retention_started_at = coalesce(retention_started_at, now())
-WHERE id = (SELECT id FROM ingest.communities WHERE public.by_deadline(retention_due_at) AND retention_due_at <= now()
-    AND `+sweepable+`
+UPDATE ingest.communities SET retention_due_at = public.confirmed_now() + $1::interval,
+    retention_started_at = coalesce(retention_started_at, public.confirmed_now())
+WHERE id = (SELECT id FROM ingest.communities WHERE public.by_deadline(retention_due_at)
+    AND retention_due_at <= (SELECT public.confirmed_now()) AND `+sweepable+`
     ORDER BY retention_due_at LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED)
 RETURNING id, retention_due_at`, stmt.Uses("communities_retention_due"))
 
@@ -64,12 +69,13 @@ WHERE EXISTS (SELECT FROM ingest.communities WHERE id = @community AND retention
     AND ` + sweepable + `)`)
 
 var sqlFinish = stmt.Exec3[tenant.ID, time.Time, bool](`
-UPDATE ingest.communities SET retention_due_at = CASE WHEN $3 THEN now() + interval '1 day' END,
+UPDATE ingest.communities SET retention_due_at = CASE WHEN $3 THEN public.confirmed_now() + interval '1 day' END,
     retention_started_at = NULL
 WHERE id = $1 AND retention_due_at = $2`)
 
 var sqlLag = stmt.Query0[time.Duration](`
-SELECT now() - least(min(least(retention_started_at, retention_due_at)), now()) FROM ingest.communities
+SELECT greatest(public.confirmed_now() - min(least(retention_started_at, retention_due_at)), '0')
+FROM ingest.communities
 WHERE public.by_deadline(retention_due_at) AND `+sweepable, stmt.Uses("communities_retention_due"))
 
 // Deleted counts what a sweep deleted.
@@ -95,6 +101,11 @@ func (s *Server) Sweep(ctx context.Context) (_ Deleted, found bool, err error) {
 	}
 	if err = w.Run(ctx); err != nil {
 		err = fmt.Errorf("apply retention to community %d: %w", w.community, err)
+	}
+	if s.Log != nil {
+		ctx = tenant.With(ctx, w.community)
+		clock.LogSweep(ctx, s.Log, telemetry.LevelNotice, "events past their retention period", int(w.Deleted.Events))
+		clock.LogSweep(ctx, s.Log, telemetry.LevelNotice, "files past their retention period", int(w.Deleted.Files))
 	}
 	return w.Deleted, true, err
 }

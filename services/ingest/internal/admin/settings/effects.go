@@ -35,9 +35,11 @@ DELETE FROM ingest.agents WHERE community_id = $1 AND public.whole_community(com
 // sqlHoldChanged starts the grace period of a hold that has ended.
 var sqlHoldChanged = stmt.Exec1[tenant.ID](`UPDATE ingest.communities SET hold_changed_at = now() WHERE id = $1`)
 
-// The delay gives time to correct a mistake.
+// The delay gives time to correct a mistake, also if the clock is behind.
 var sqlScheduleSweep = stmt.Exec1[tenant.ID](`
-UPDATE ingest.communities SET retention_due_at = clock_timestamp() + interval '1 hour' WHERE id = $1`)
+UPDATE ingest.communities SET retention_due_at = interval '1 hour'
+    + greatest(clock_timestamp(), (SELECT c.confirmed_at FROM public.apiary_clock c WHERE c.id = 1))
+WHERE id = $1`)
 
 // Errors that the state of a community causes.
 var (

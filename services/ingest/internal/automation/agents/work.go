@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
@@ -26,10 +27,11 @@ const (
 	Retention = 7 * 24 * time.Hour
 )
 
-var sqlPrune = stmt.Exec2[time.Time, int](`
+var sqlPrune = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.turns WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM ingest.turns WHERE public.by_deadline(created_at) AND created_at < $1 ORDER BY created_at LIMIT $2
-    FOR UPDATE SKIP LOCKED))`, stmt.Uses("turns_age"))
+    SELECT ctid FROM ingest.turns WHERE public.by_deadline(created_at) AND created_at < $1
+        AND NOT public.is_backdated(created_at, $1)
+    ORDER BY created_at LIMIT $2 FOR UPDATE SKIP LOCKED))`, stmt.Uses("turns_age"))
 
 // isOverdue is true if turn t has a notice to post, or has lost its last attempt. The index turns_overdue
 // repeats maxAttempts.
@@ -133,6 +135,6 @@ func (s *Server) settle(ctx context.Context, community tenant.ID) error {
 }
 
 // Prune deletes up to limit turns that began before the given time, and returns their number.
-func (s *Server) Prune(ctx context.Context, before time.Time, limit int) (int, error) {
+func (s *Server) Prune(ctx context.Context, before clock.Time, limit int) (int, error) {
 	return s.DB.Prune(ctx, "prune turns", sqlPrune(before, limit))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
@@ -47,7 +48,7 @@ WHERE i.community_id = $1 AND i.channel_id = $2 AND i.code_hash = $3
     AND NOT ` + access.Banned("$1", "i.created_by") + `
     AND NOT ` + access.Guest("$1", "i.created_by"))
 
-var sqlPruneInvites = stmt.Exec2[time.Time, int](`
+var sqlPruneInvites = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.channel_invites WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.channel_invites
     WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
@@ -149,6 +150,6 @@ func isValidInvite(ctx context.Context, tx *txn.Tx, ch *Channel, code string) (b
 
 // PruneInvites deletes up to limit invites that expired before the given time and returns the
 // number deleted.
-func (s *Store) PruneInvites(ctx context.Context, before time.Time, limit int) (int, error) {
+func (s *Store) PruneInvites(ctx context.Context, before clock.Time, limit int) (int, error) {
 	return s.db.Prune(ctx, "prune channel invites", sqlPruneInvites(before, limit))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
@@ -40,7 +41,7 @@ var sqlAreChannelMembersDue = stmt.Query2[tenant.ID, int64, bool](`
 SELECT coalesce(members_due_at <= now(), false) FROM ingest.channels WHERE community_id = $1 AND id = $2`)
 
 // A channel is not idle while it has a huddle.
-var sqlIdleChannels = stmt.Query2[time.Time, int, policy.ChannelKey](`
+var sqlIdleChannels = stmt.Query2[clock.Time, int, policy.ChannelKey](`
 SELECT community_id AS community, h FROM ingest.channels c
 WHERE archived_at IS NULL AND ttl_deadline <= $1
     AND NOT EXISTS (SELECT FROM ingest.huddles r
@@ -61,11 +62,21 @@ SELECT coalesce(max(e.created_at), 0) FROM (VALUES (false), (true)) AS part (in_
 var sqlExtendDeadline = stmt.Exec3[tenant.ID, int64, time.Time](`
 UPDATE ingest.channels SET ttl_deadline = $3 WHERE community_id = $1 AND id = $2`)
 
+var sqlResetDeadlines = stmt.Exec2[time.Time, time.Time](`
+UPDATE ingest.channels SET ttl_deadline = $2::timestamptz + make_interval(secs => ttl_seconds)
+WHERE ttl_deadline > $1::timestamptz + make_interval(secs => ttl_seconds)`,
+	stmt.Scans("channels"), stmt.WallClock("only moves a time back"))
+
+// ResetDeadlines restarts the TTL of the channels whose deadline was set while the clock was ahead.
+var ResetDeadlines = clock.Statement(func(now time.Time) stmt.Command {
+	return sqlResetDeadlines(now.Add(clock.Margin), now)
+})
+
 var sqlArchiveChannel = stmt.Exec2[tenant.ID, int64](`
 UPDATE ingest.channels SET archived_at = now() WHERE community_id = $1 AND id = $2`)
 
 // sqlDeletedChannels returns the oldest channel of each of $2 random communities.
-var sqlDeletedChannels = stmt.Query2[time.Time, int, struct{ Community, ID int64 }](`
+var sqlDeletedChannels = stmt.Query2[clock.Time, int, struct{ Community, ID int64 }](`
 SELECT * FROM (
     SELECT DISTINCT ON (community_id + 0) community_id AS community, channel_id AS id FROM ingest.deleted_channels
     WHERE deleted_at < $1 ORDER BY community_id + 0, deleted_at
@@ -148,11 +159,11 @@ func (s *Store) signDue(
 
 // ArchiveIdle archives channels that have been idle for their TTL as of now. It examines up to
 // limit channels and returns that number.
-func (s *Store) ArchiveIdle(ctx context.Context, now time.Time, limit int) (int, error) {
+func (s *Store) ArchiveIdle(ctx context.Context, now clock.Time, limit int) (int, error) {
 	keys, err := sqlIdleChannels(now, limit).All(ctx, s.db.Pool)
 	for _, key := range keys {
 		err = errors.Join(err, s.modify(ctx, key, func(tx *txn.Tx, ch *Channel) error {
-			return archiveIfIdle(ctx, tx, ch, now)
+			return archiveIfIdle(ctx, tx, ch, now.Time())
 		}))
 	}
 	if err != nil {
@@ -199,7 +210,7 @@ func archive(ctx context.Context, tx *txn.Tx, ch *Channel, cause string) error {
 // SweepDeleted erases up to limit events and read positions of one channel per community that was
 // deleted before the given time. It returns the number erased, but at least 1 if it found a channel, so
 // 0 means that no work remains.
-func (s *Store) SweepDeleted(ctx context.Context, before time.Time, limit int) (int, error) {
+func (s *Store) SweepDeleted(ctx context.Context, before clock.Time, limit int) (int, error) {
 	channels, err := sqlDeletedChannels(before, sweptCommunities).All(ctx, s.db.Pool)
 	removed := 0
 	for _, ch := range channels {

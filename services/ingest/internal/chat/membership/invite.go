@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -73,7 +74,7 @@ INSERT INTO ingest.admissions (community_id, sponsor, pubkey)
 SELECT $1, created_by, $3 FROM used WHERE role <> 'owner'
 ON CONFLICT DO NOTHING`)
 
-var sqlPruneInvites = stmt.Exec2[time.Time, int](`
+var sqlPruneInvites = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.invites WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.invites
     WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
@@ -262,6 +263,6 @@ func deleteInvitesBy(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error
 
 // PruneInvites deletes up to limit invites that expired before the given time and returns the
 // number deleted.
-func (s *Store) PruneInvites(ctx context.Context, before time.Time, limit int) (int, error) {
+func (s *Store) PruneInvites(ctx context.Context, before clock.Time, limit int) (int, error) {
 	return s.db.Prune(ctx, "prune invites", sqlPruneInvites(before, limit))
 }

@@ -24,6 +24,8 @@ const (
 	// so that a provider outage does not end them all at once.
 	MinLease    = 24 * time.Hour
 	leaseSpread = 8 * time.Hour
+	// MaxLease is how long a sign-in or renewal is valid at most.
+	MaxLease = MinLease + leaseSpread
 	// unrenewableLease is the lease of a sign-in that lacks the refresh token that others have brought.
 	unrenewableLease = time.Hour
 )

@@ -23,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -85,9 +86,20 @@ VALUES (@community, @id, @kind, @issuer, @hash, @name, @host, @scopes, @channel_
     least(now() + @ttl::interval, (SELECT expires_at FROM approver)))
 RETURNING ` + columns)
 
+// sqlDeleteUnusable keeps a credential whose expiry is not confirmed, because a corrected clock restores it.
 var sqlDeleteUnusable = stmt.Exec2[tenant.ID, nostr.PubKey](`
-DELETE FROM ingest.credentials t WHERE t.community_id = $1 AND t.issuer = $2 AND NOT `+IsUsable+` AND `+isLeaf,
-	usesDelegations, stmt.Uses("versions_maker", "secrets_maker"))
+DELETE FROM ingest.credentials t WHERE t.community_id = $1 AND t.issuer = $2 AND NOT `+IsUsable+` AND `+isLeaf+`
+    AND (t.expires_at > now() OR t.expires_at <= (SELECT public.confirmed_now()))`,
+	usesDelegations, stmt.Uses("versions_maker", "secrets_maker"), stmt.WallClock("also requires the confirmed time"))
+
+// sqlRedate gives the credentials that were created after $1 the lifetime that they would have had from $2.
+var sqlRedate = stmt.Exec2[time.Time, time.Time](`
+UPDATE ingest.credentials SET created_at = $2, expires_at = expires_at - (created_at - $2)
+WHERE created_at > $1`, stmt.Scans("credentials"), stmt.WallClock("only moves a time back"))
+
+// Redate shortens the credentials that were created while the clock was ahead. They would otherwise outlive
+// their community's limits.
+var Redate = clock.Statement(func(now time.Time) stmt.Command { return sqlRedate(now.Add(clock.Margin), now) })
 
 var sqlList = stmt.Query2[tenant.ID, nostr.PubKey, api.Token](`
 SELECT `+columns+` FROM ingest.credentials t
@@ -113,7 +125,7 @@ WITH touched AS (
 SELECT ` + columns + ` FROM ingest.credentials t
 WHERE t.community_id = @community AND t.id = @id AND ` + ValidUntil + ` > now() AND ` + IsUsable)
 
-var sqlPrune = stmt.Exec2[time.Time, int](`
+var sqlPrune = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.credentials WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.credentials t
     WHERE public.by_deadline(expires_at) AND expires_at < $1 AND `+isLeaf+` ORDER BY expires_at LIMIT $2
@@ -273,7 +285,7 @@ func Verify(ctx context.Context, r txn.Reader, secret []byte, connecting bool) (
 }
 
 // Prune deletes up to limit tokens that expired before the given time and returns their number.
-func (s *Server) Prune(ctx context.Context, before time.Time, limit int) (int, error) {
+func (s *Server) Prune(ctx context.Context, before clock.Time, limit int) (int, error) {
 	return s.DB.Prune(ctx, "prune API tokens", sqlPrune(before, limit))
 }
 

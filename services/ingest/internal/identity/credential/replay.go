@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -34,14 +35,14 @@ ON CONFLICT (community_id, event_id) DO UPDATE SET request_id = t.request_id WHE
 INSERT INTO ingest.used_operator_auth_events AS t (event_id, expires_at, request_id) VALUES ($1, $2, nullif($3, ''))
 ON CONFLICT (event_id) DO UPDATE SET request_id = t.request_id WHERE t.request_id = excluded.request_id`)
 
-	sqlPruneTokens = stmt.Exec2[time.Time, int](`
+	sqlPruneTokens = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.used_auth_events WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.used_auth_events
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED))`,
 		stmt.Uses("used_auth_events_expiry"))
 
-	sqlPruneOperatorTokens = stmt.Exec2[time.Time, int](`
+	sqlPruneOperatorTokens = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.used_operator_auth_events WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.used_operator_auth_events
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
@@ -75,12 +76,12 @@ func Consume(
 
 // PruneConsumed deletes up to limit NIP-98 tokens that expired before the given time and returns
 // the number deleted.
-func (s *Server) PruneConsumed(ctx context.Context, before time.Time, limit int) (int, error) {
+func (s *Server) PruneConsumed(ctx context.Context, before clock.Time, limit int) (int, error) {
 	return s.DB.Prune(ctx, "prune tokens", sqlPruneTokens(before, limit))
 }
 
 // PruneConsumedByOperators is like PruneConsumed, but for operator requests.
-func (s *Server) PruneConsumedByOperators(ctx context.Context, before time.Time, limit int) (int, error) {
+func (s *Server) PruneConsumedByOperators(ctx context.Context, before clock.Time, limit int) (int, error) {
 	return s.DB.Prune(ctx, "prune operator tokens", sqlPruneOperatorTokens(before, limit))
 }
 

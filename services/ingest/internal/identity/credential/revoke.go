@@ -57,7 +57,8 @@ WITH RECURSIVE own AS MATERIALIZED (
     UNION
     SELECT own.id, own.kind, own.agents FROM own JOIN revoked ON own.parent = revoked.id
 ), expired AS (
-    UPDATE ingest.credentials SET expires_at = least(expires_at, now()), signed_in = false, sid = NULL, agents = '{}'
+    UPDATE ingest.credentials SET expires_at = least(expires_at, public.confirmed_now()), signed_in = false,
+        sid = NULL, agents = '{}'
     WHERE community_id = @community AND issuer = @issuer
         AND array_position(ARRAY(SELECT id FROM revoked WHERE @by_provider AND kind = 'session'), id) > 0
 ), deleted AS (

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -80,7 +81,7 @@ WHERE community_id = @community AND user_code = @code AND ` + isPending)
 	sqlRedeemLogin = stmt.Query[deviceArgs, approvedRow](`
 DELETE FROM ingest.device_logins WHERE ` + ofDevice + ` RETURNING name, approver AS issuer, parent, sealed_key`)
 
-	sqlPruneLogins = stmt.Exec2[time.Time, int](`
+	sqlPruneLogins = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.device_logins WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.device_logins
     WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
@@ -236,6 +237,6 @@ func redeem(ctx context.Context, tx *txn.Tx, device deviceArgs) (out api.OAuthGr
 }
 
 // PruneLogins deletes up to limit device logins that expired before the given time and returns their number.
-func (s *Server) PruneLogins(ctx context.Context, before time.Time, limit int) (int, error) {
+func (s *Server) PruneLogins(ctx context.Context, before clock.Time, limit int) (int, error) {
 	return s.DB.Prune(ctx, "prune device logins", sqlPruneLogins(before, limit))
 }

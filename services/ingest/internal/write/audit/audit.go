@@ -61,6 +61,8 @@ const (
 	GroupMemberAdded   Action = "group_member.added"
 	GroupMemberRemoved Action = "group_member.removed"
 
+	ClockConfirmed Action = "clock.confirmed"
+
 	HistoryExpired  Action = "history.expired" // one retention sweep
 	HistoryExported Action = "history.exported"
 	HistoryImported Action = "history.imported" // one batch of events
@@ -152,6 +154,9 @@ type Object struct {
 
 // Community refers to the record's own community.
 func Community() Object { return Object{Type: "community"} }
+
+// Clock refers to the time by which the relay deletes old data.
+func Clock() Object { return Object{Type: "clock"} }
 
 // Channel refers to the channel or conversation with the given h value.
 func Channel(h string) Object { return Object{Type: "channel", ID: h, channel: h} }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -19,7 +20,7 @@ import (
 var sqlRecordCommand = stmt.Exec3[tenant.ID, nostr.ID, time.Time](`
 INSERT INTO ingest.commands (community_id, id, expires_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`)
 
-var sqlPruneCommands = stmt.Exec2[time.Time, int](`
+var sqlPruneCommands = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.commands WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.commands
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
@@ -103,6 +104,6 @@ func queueRecordCommand(b *pgx.Batch, e *entry) {
 
 // PruneCommands deletes up to limit command IDs that expired before the given time and returns the
 // number deleted.
-func (s *Store) PruneCommands(ctx context.Context, before time.Time, limit int) (int, error) {
+func (s *Store) PruneCommands(ctx context.Context, before clock.Time, limit int) (int, error) {
 	return s.Prune(ctx, "prune command IDs", sqlPruneCommands(before, limit))
 }

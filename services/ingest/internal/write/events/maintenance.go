@@ -9,45 +9,24 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
-var sqlNow = stmt.Query0[time.Time](`SELECT clock_timestamp()`)
-
 // sqlExpiredCommunities looks at each community, so that the backlog of one does not hide the others.
-var sqlExpiredCommunities = stmt.Query2[int64, int, tenant.ID](`
+var sqlExpiredCommunities = stmt.Query2[clock.Time, int, tenant.ID](`
 SELECT c.id FROM ingest.communities c
 CROSS JOIN LATERAL (
     SELECT expires_at FROM ingest.events WHERE community_id = c.id AND expires_at <= $1 ORDER BY expires_at LIMIT 1
 ) AS oldest
 ORDER BY oldest.expires_at LIMIT $2`, stmt.Scans("communities"), stmt.Uses("events_expiry"))
 
-var sqlExpired = stmt.Query3[int64, tenant.ID, int, Row](`
+var sqlExpired = stmt.Query3[clock.Time, tenant.ID, int, Row](`
 SELECT community_id, body FROM ingest.events
 WHERE expires_at <= $1 AND community_id = $2
 ORDER BY expires_at LIMIT $3`, stmt.Uses("events_expiry"))
-
-// clockInterval is how long a reading of the database's clock is extrapolated.
-const clockInterval = 30 * time.Second
-
-// clockReading pairs the database's time with a later time by this process's monotonic clock.
-type clockReading struct{ database, local time.Time }
-
-// Now returns the database's time, which gives all replicas the same view of what is due. It can be
-// behind by one round trip.
-func (s *Store) Now(ctx context.Context) (time.Time, error) {
-	if last := s.clock.Load(); last != nil && time.Since(last.local) < clockInterval {
-		return last.database.Add(time.Since(last.local)), nil
-	}
-	var now time.Time
-	if err := sqlNow().Scan(ctx, s.Pool, &now); err != nil {
-		return time.Time{}, fmt.Errorf("read database clock: %w", err)
-	}
-	s.clock.Store(&clockReading{database: now, local: time.Now()})
-	return now, nil
-}
 
 var sqlBackupAge = stmt.Query0[time.Duration](`
 SELECT now() - snapshot_at FROM ingest.backup_state`, stmt.Scans("backup_state"))
@@ -68,14 +47,14 @@ func (s *Store) UnsafeSettings(ctx context.Context) ([]string, error) {
 
 // SweepExpired erases up to limit expired events (NIP-40) per community. It returns the number
 // erased, so 0 means that no work remains.
-func (s *Store) SweepExpired(ctx context.Context, now time.Time, limit int) (int, error) {
-	communities, err := sqlExpiredCommunities(now.Unix(), limit).All(ctx, s.Pool)
+func (s *Store) SweepExpired(ctx context.Context, now clock.Time, limit int) (int, error) {
+	communities, err := sqlExpiredCommunities(now, limit).All(ctx, s.Pool)
 	if err != nil {
 		return 0, fmt.Errorf("find expired events: %w", err)
 	}
 	removed := 0
 	for _, community := range communities {
-		n, eraseErr := s.EraseSelected(ctx, community, sqlExpired(now.Unix(), community, limit))
+		n, eraseErr := s.EraseSelected(ctx, community, sqlExpired(now, community, limit))
 		removed += n
 		err = errors.Join(err, eraseErr)
 	}

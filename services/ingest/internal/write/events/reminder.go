@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -38,7 +39,8 @@ CROSS JOIN LATERAL (
     SELECT due_at FROM ingest.reminders WHERE community_id = c.id AND due_at <= $1 ORDER BY due_at, id LIMIT 1
 ) AS oldest
 WHERE c.archived_at IS NULL AND EXISTS (SELECT FROM ingest.reminders WHERE public.by_deadline(due_at) AND due_at <= $1)
-ORDER BY oldest.due_at LIMIT $2`, stmt.Scans("communities"), stmt.Uses("reminders_due", "reminders_pkey"))
+ORDER BY oldest.due_at LIMIT $2`, stmt.Scans("communities"), stmt.Uses("reminders_due", "reminders_pkey"),
+	stmt.WallClock("RearmReminders undoes an early reminder"))
 
 type dueRemindersArgs struct {
 	Community        tenant.ID
@@ -70,6 +72,18 @@ WITH due AS MATERIALIZED (
 )
 SELECT due_at, id, size, CASE WHEN total <= @max_emit_bytes OR total = size THEN body END AS raw FROM found
 ORDER BY due_at, id`, stmt.Uses("reminders_pkey"))
+
+// sqlRearm schedules the reminders again that were published before their time $1. One whose event is gone
+// is dropped when it comes due.
+var sqlRearm = stmt.Exec1[int64](`
+INSERT INTO ingest.reminders (community_id, due_at, id)
+SELECT e.community_id, e.due_at, e.id FROM commitlog.entries e
+WHERE e.type = 'reminder' AND e.due_at > $1
+    AND (SELECT c.deleting_at IS NULL FROM ingest.communities c WHERE c.id = e.community_id)
+ON CONFLICT DO NOTHING`, stmt.Scans("entries"), stmt.WallClock("only adds rows"))
+
+// RearmReminders schedules the reminders again that a clock which was ahead has published early.
+var RearmReminders = clock.Statement(func(now time.Time) stmt.Command { return sqlRearm(now.Add(clock.Margin).Unix()) })
 
 // reminderColumns holds ingest.reminders rows as array parameters.
 type reminderColumns struct {

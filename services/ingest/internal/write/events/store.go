@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -56,8 +55,7 @@ type Store struct {
 	txn.DB
 	cfg   Config
 	cache *authstate.Cache
-	clock atomic.Pointer[clockReading] // nil until the first call to Now
-	slots *limit.Shares                // connections available to non-batch work
+	slots *limit.Shares // connections available to non-batch work
 	// modifying queues a community's calls to Modify, so that they do not each hold a slot while they
 	// wait for its lock.
 	modifying *limit.Shares

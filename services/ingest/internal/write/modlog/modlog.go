@@ -4,11 +4,11 @@ package modlog
 
 import (
 	"context"
-	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -34,7 +34,7 @@ VALUES (@community, @action, @actor, @command_id, @pubkey, @event, @report, @sub
 
 // sqlPrune deletes up to $2 entries older than $1 but keeps each community's newest $3. It scans in ID
 // order, which approximates time order.
-var sqlPrune = stmt.Exec3[time.Time, int, int](`
+var sqlPrune = stmt.Exec3[clock.Time, int, int](`
 DELETE FROM ingest.moderation_actions a
 USING (
     SELECT old.community_id, old.id
@@ -46,7 +46,7 @@ USING (
         SELECT m.community_id, m.id, m.decided_at FROM ingest.moderation_actions m
         WHERE m.community_id = c.id AND m.id <= newest.id ORDER BY m.id LIMIT $2
     ) AS old
-    WHERE old.decided_at < $1
+    WHERE old.decided_at < $1 AND NOT public.is_backdated(old.decided_at, $1)
     LIMIT $2
 ) AS q
 WHERE a.ctid = (SELECT ctid FROM ingest.moderation_actions WHERE community_id = q.community_id AND id = q.id)`,
@@ -97,6 +97,6 @@ func Append(ctx context.Context, tx *txn.Tx, e Entry) error {
 
 // Prune deletes up to limit entries older than before and returns the number deleted. It keeps each
 // community's newest api.MaxModerationLimit entries.
-func Prune(ctx context.Context, db txn.DB, before time.Time, limit int) (int, error) {
+func Prune(ctx context.Context, db txn.DB, before clock.Time, limit int) (int, error) {
 	return db.Prune(ctx, "prune moderation log", sqlPrune(before, limit, api.MaxModerationLimit))
 }
