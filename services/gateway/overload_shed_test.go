@@ -91,6 +91,24 @@ func TestOverload_JoinsOnlyWaitsThatOverlap(t *testing.T) {
 	})
 }
 
+// The dashboard would otherwise show shed work beside no overloaded gateway.
+func TestOverload_IsMeasuredBetweenTwoScrapes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d, err := overload.NewDetector(100*time.Millisecond, slog.New(slog.DiscardHandler), noop.Meter{})
+		require.NoError(t, err)
+		for start := time.Now(); !d.Overloaded(); {
+			<-time.After(time.Second)
+			d.ObserveWait(t.Context(), start, time.Since(start))
+		}
+		<-time.After(time.Second)
+		require.Equal(t, time.Second, d.Duration())
+		<-time.After(time.Minute)
+		require.False(t, d.Overloaded())
+		require.Equal(t, 10*time.Second, d.Duration())
+	})
+}
+
 // Other gateways move no connections to a busy one.
 func TestOverload_ReportsTheGatewayAsBusy(t *testing.T) {
 	t.Parallel()

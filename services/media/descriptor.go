@@ -39,6 +39,10 @@ func Describe(cfg *Config) boot.Descriptor {
 			}
 			env.Checks["object-store"] = s.checkObjectStore
 			env.Status.Probes["object-store"] = s.probeObjectStore
+			env.Status.Probes["files"] = probeSample(s.catalog.HasDamagedFiles,
+				"uploaded files are missing from the object store, or have the wrong size")
+			env.Status.Probes["repositories"] = probeSample(s.catalog.HasDamagedPacks,
+				"packs of Git repositories are missing from the object store, or have the wrong size")
 			env.Status.Probes["disk"] = s.probeDisk
 			env.Status.Probes["outgoing"] = clusterstatus.ProbeProxies
 			env.Status.Settings["media.s3.bucket"] = cfg.S3.Bucket

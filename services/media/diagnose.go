@@ -28,6 +28,7 @@ func (s *Service) watchDisk(ctx context.Context) error {
 		return err
 	}
 	s.diskFree.Record(ctx, space.Free)
+	s.diskSize.Record(ctx, space.Total)
 	if space.Low() && !s.diskLow {
 		s.log.LogAttrs(ctx, slog.LevelWarn, "the disk is almost full; free space or enlarge the volume",
 			slog.String("path", s.dataDir), slog.Int64("free_bytes", space.Free))
@@ -69,6 +70,21 @@ func (s *Service) probeObjectStore(ctx context.Context) ([]*clusterstatus.Findin
 		)}, nil
 	}
 	return nil, nil
+}
+
+const damageRemedy = `Run "apiary objects" to list them. If you have changed --media.s3.bucket or --data, ` +
+	`copy "media/blobs" from the old data directory. Otherwise recover them from a backup.`
+
+// probeSample returns a clusterstatus.Probe that reports problem if hasDamage finds a damaged object. The
+// problem has no count, so that the findings of all replicas can be merged.
+func probeSample(hasDamage func(context.Context) (bool, error), problem string) clusterstatus.Probe {
+	return func(ctx context.Context) ([]*clusterstatus.Finding, error) {
+		damaged, err := hasDamage(ctx)
+		if !damaged {
+			return nil, err
+		}
+		return []*clusterstatus.Finding{clusterstatus.Error(problem, damageRemedy)}, nil
+	}
 }
 
 func (s *Service) roundTrip(ctx context.Context, key string) (err error) {

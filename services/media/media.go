@@ -77,6 +77,7 @@ type Service struct {
 	marker   *marker.Writer // owned by markStore
 	dataDir  string
 	diskFree metric.Int64Gauge
+	diskSize metric.Int64Gauge
 	diskLow  bool // owned by watchDisk
 }
 
@@ -107,7 +108,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("create git cache: %w; set --data to a writable directory", err)
 	}
 	checker := members.New(s.catalog, deps.Agents)
-	var errs [5]error
+	var errs [6]error
 	s.blobs, errs[0] = server.New(cfg.Config, server.Deps{
 		Catalog: s.catalog, Spool: uploads, Members: checker, Log: deps.Log, Meter: deps.Meter,
 	})
@@ -120,6 +121,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	})
 	s.diskFree, errs[4] = deps.Meter.Int64Gauge("apiary_media_disk_free", metric.WithUnit("By"),
 		metric.WithDescription("Free space on the disk of the data directory."))
+	s.diskSize, errs[5] = deps.Meter.Int64Gauge("apiary_media_disk_size", metric.WithUnit("By"),
+		metric.WithDescription("Size of the disk of the data directory."))
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, err
 	}

@@ -84,7 +84,7 @@ func TestClock_400DaysAheadDestroysNothing(t *testing.T) {
 	channel := nostrtest.Channel(uuid.NewString())
 	chat := nostrtest.Kind(nostr.KindChat)
 	tomorrow := strconv.FormatInt(time.Now().Add(24*time.Hour).Unix(), 10)
-	owner.MustPublish(nostrtest.Kind(nostr.KindCreateGroup), channel,
+	owner.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), channel,
 		nostrtest.Tag("name", "ops"), nostrtest.Tag("ttl", "86400"))
 	owner.MustPublish(nostrtest.Kind(nostr.KindPutUser), channel, nostrtest.Tag("p", ada.PubKey().String()))
 	const content = "minutes of the meeting"

@@ -204,6 +204,19 @@ groups:
         annotations:
           summary: "Deletion by age is held back, because the clock has jumped or the relay was off."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryclockunconfirmed
+      # The first condition is that of "apiary doctor". The second catches a large disk that fills quickly.
+      - alert: ApiaryDiskAlmostFull
+        expr: >-
+          min by (relay) (
+            (apiary_media_disk_free_bytes{relay!=""} < 2 * 1024 ^ 3
+              and apiary_media_disk_free_bytes{relay!=""} < 0.1 * apiary_media_disk_size_bytes{relay!=""})
+            or (apiary_media_disk_free_bytes{relay!=""} < 0.1 * apiary_media_disk_size_bytes{relay!=""}
+              and predict_linear(apiary_media_disk_free_bytes{relay!=""}[1h], 24 * 3600) < 0))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of the data directory is almost full."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarydiskalmostfull
       - alert: ApiaryPromptsWaiting
         expr: max by (relay) (apiary_ingest_agent_prompt_wait_seconds{relay!=""}) / 60 > 15
         for: 5m

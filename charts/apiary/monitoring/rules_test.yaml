@@ -289,6 +289,24 @@ tests:
         eval_time: 23m
         exp_samples:
           - {labels: '{alertname="ApiaryClockUnconfirmed"}', value: 1}
+  - name: disks that are small, quiet, and filling quickly
+    interval: 1m
+    input_series:
+      - {series: 'apiary_media_disk_size_bytes{relay="small"}', values: 2e10x60}
+      - {series: 'apiary_media_disk_free_bytes{relay="small"}', values: 3e9x30 1e9x29}
+      - {series: 'apiary_media_disk_size_bytes{relay="quiet"}', values: 1e12x60}
+      - {series: 'apiary_media_disk_free_bytes{relay="quiet"}', values: 5e10x60}
+      - {series: 'apiary_media_disk_size_bytes{relay="filling"}', values: 1e12x60}
+      - {series: 'apiary_media_disk_free_bytes{relay="filling"}', values: 130000000000-1000000000x60}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 30m
+        exp_samples: []
+      - expr: count by (alertname, relay) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="ApiaryDiskAlmostFull", relay="small"}', value: 1}
+          - {labels: '{alertname="ApiaryDiskAlmostFull", relay="filling"}', value: 1}
   - name: waiting prompts
     interval: 1m
     input_series:

@@ -248,7 +248,7 @@ func TestNewLogger_NamesTheNoticeLevel(t *testing.T) {
 	var level telemetry.Level
 	require.NoError(t, level.UnmarshalText([]byte("notice")))
 	for format, want := range map[string]string{"json": `"level":"NOTICE"`, "text": "level=NOTICE"} {
-		var out bytes.Buffer
+		var out strings.Builder
 		log := telemetry.NewLogger(telemetry.LogConfig{Level: level, Format: format}, "ingest", "v1", &out)
 		log.InfoContext(t.Context(), "routine")
 		require.Empty(t, out.String())

@@ -37,12 +37,23 @@ overview:
       unit: percentunit
     - {title: Refused logins, rate: apiary_gateway_login_queue_refusals_total}
     - title: Overloaded gateways
-      help: An overloaded gateway refuses typing and presence. If that lasts, scale the saturated part.
-      expr: "sum(apiary_gateway_overloaded{})"
+      help: >-
+        The average number, so a short overload is a fraction. An overloaded gateway refuses typing and
+        presence. If that lasts, scale the saturated part.
+      expr: "sum(rate(apiary_gateway_overload_seconds_total{}[]))"
     - {title: Work shed, rate: apiary_gateway_shed_total, by: work}
     - {title: Resources and limits, row: true}
     - {title: CPU cores, rate: process_cpu_seconds_total, by: job, unit: short}
     - {title: Memory of the largest replica, expr: "max by (job) (process_resident_memory_bytes{})", by: job, unit: bytes}
+    - title: Free disk space
+      help: The disk of the data directory. In the all-in-one, Postgres uses it too.
+      expr: "min by (instance) (apiary_media_disk_free_bytes{})"
+      by: instance
+      unit: bytes
+    - title: Age of the latest backup
+      help: Of all communities. Before the first backup, this is the age of the installation.
+      expr: "max(apiary_ingest_backup_age_seconds{})"
+      unit: s
     - {title: Replicas by version, expr: "count by (service_version) (target_info{})", by: service_version}
     - {title: Per-IP limit rejections, rate: apiary_gateway_ip_rejections_total, by: instance}
     - title: Quota rejections
@@ -125,6 +136,10 @@ background:
     - {title: Media stored, stat: true, expr: "max(apiary_media_stored_bytes{})", unit: bytes}
     - {title: Consumer lag, expr: "max by (consumer) (apiary_ingest_log_consumer_lag_seconds{})", by: consumer, unit: s}
     - {title: Failures of periodic jobs, rate: apiary_job_failures_total, by: name}
+    - title: Clock offset
+      help: How far the clock of Postgres is ahead of the time by which old data is deleted.
+      expr: "max(apiary_ingest_clock_offset_seconds{})"
+      unit: s
     - {title: Documents indexed, rate: apiary_search_indexed_documents_total}
     - {title: Audit entries, rate: apiary_audit_entries_total}
     - {title: Finished workflow runs, rate: apiary_workflow_runs_total, by: status}

@@ -8,6 +8,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -215,6 +216,27 @@ func TestServe_CreatesNoCommunityUnderSystemd(t *testing.T) {
 	stdout, stderr, code := apiary(t, dir, "community", "list", "--data", "data")
 	require.Zero(t, code, stderr)
 	require.NotContains(t, stdout, "localhost")
+	s.stop()
+}
+
+func TestServe_TellsSystemdWhetherItStarted(t *testing.T) {
+	require.Contains(t, string(repo.ReadFile(t, "deploy/systemd/apiary.service")), "\nType=notify\n")
+	dir := home(t)
+	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(dir, "notify")})
+	require.NoError(t, err)
+	defer systemd.Close()
+	t.Setenv("NOTIFY_SOCKET", systemd.LocalAddr().String())
+	s := serve(t, dir, "--postgres.url="+pgtest.URL(t), "--log.level=error")
+	require.NoError(t, systemd.SetDeadline(time.Now().Add(startTimeout)))
+	state := make([]byte, 64)
+	n, err := systemd.Read(state)
+	require.NoError(t, err)
+	require.Equal(t, "READY=1", string(state[:n]))
+
+	taken := strings.Replace(s.url, "ws://localhost", "127.0.0.1", 1)
+	_, stderr, code := apiary(t, dir, "serve", "--data", "other", "--listen", taken)
+	require.NotZero(t, code)
+	require.Contains(t, stderr, "set APIARY_GATEWAY_LISTEN in /etc/apiary.env")
 	s.stop()
 }
 

@@ -78,10 +78,19 @@ func (r *Relay) Backup(
 	})
 }
 
+// Begin records that a backup of all communities is unfinished, until Confirm is called. "apiary doctor" then
+// reports a backup that has failed or was killed. Begin also works on a newer schema, which Backup refuses.
+// A failure is only a warning, because a database with a full disk must still be backed up.
+func (r *Relay) Begin(ctx context.Context) {
+	if _, err := r.DB.Exec(ctx, `UPDATE ingest.backup_state SET unfinished = true`); err != nil {
+		r.Warnf("monitoring will not notice if this backup fails: %v", err)
+	}
+}
+
 // Confirm records that the archive of m has been stored. That resets ingest's backup age metric,
 // if the archive has all communities. A failure is only a warning.
 func (r *Relay) Confirm(ctx context.Context, m *Manifest) {
-	const sql = `UPDATE ingest.backup_state SET snapshot_at = $1 WHERE $2 AND snapshot_at < $1`
+	const sql = `UPDATE ingest.backup_state SET snapshot_at = greatest(snapshot_at, $1), unfinished = false WHERE $2`
 	if _, err := r.DB.Exec(ctx, sql, m.Time, m.Full); err != nil {
 		r.Warnf("the backup is complete, but monitoring will report it as overdue: %v", err)
 	}

@@ -256,6 +256,15 @@ func TestConfirm_RecordsLatestFullBackup(t *testing.T) {
 	require.Equal(t, 2, r.number(`extract(epoch FROM snapshot_at)::integer FROM ingest.backup_state`))
 }
 
+func TestBegin_LastsUntilAFullBackupSucceeds(t *testing.T) {
+	r := newRelay(t, pgtest.URL(t))
+	r.Begin(t.Context())
+	r.Confirm(t.Context(), &Manifest{Time: time.Now()})
+	require.Equal(t, 1, r.number(`unfinished::integer FROM ingest.backup_state`))
+	r.Confirm(t.Context(), &Manifest{Time: time.Now(), Full: true})
+	require.Zero(t, r.number(`unfinished::integer FROM ingest.backup_state`))
+}
+
 func TestRestore_DoesNotTrustANewServersClock(t *testing.T) {
 	source := newSource(t)
 	target := newRelay(t, pgtest.Empty(t))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
@@ -284,6 +286,10 @@ func (p *process) supervise(ctx context.Context, ready func(), services *apiary.
 		return errors.Join(err, <-done)
 	}
 	ready()
+	if _, err := daemon.SdNotify(false, daemon.SdNotifyReady); err != nil { // does nothing without systemd
+		cancel(err)
+		return errors.Join(fmt.Errorf("notify systemd: %w", err), <-done)
+	}
 	select {
 	case err := <-done:
 		return err

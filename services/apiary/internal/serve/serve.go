@@ -82,11 +82,20 @@ func closeDataDir(dir *datadir.Dir, p *process) error {
 
 // explainDataDirError adds a remedy to an error from datadir.Open.
 func explainDataDirError(err error) error {
+	how := howToSet("APIARY_DATA", "make up DATA=dir, apiary serve --data dir")
 	var locked *datadir.LockedError
 	if errors.As(err, &locked) {
-		return fmt.Errorf("%w; stop it or choose another directory (make up DATA=dir, apiary serve --data dir)", locked)
+		return fmt.Errorf("%w; stop it or choose another directory (%s)", locked, how)
 	}
-	return fmt.Errorf("%w; choose another directory (make up DATA=dir, apiary serve --data dir)", err)
+	return fmt.Errorf("%w; choose another directory (%s)", err, how)
+}
+
+// howToSet says how to change a setting: by its variable under systemd, and otherwise with one of commands.
+func howToSet(variable, commands string) string {
+	if os.Getenv("NOTIFY_SOCKET") != "" {
+		return "set " + variable + " in /etc/apiary.env"
+	}
+	return commands
 }
 
 // checkListen fails early if the client address is unavailable.
@@ -94,8 +103,8 @@ func checkListen(ctx context.Context, address string) error {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("address %s is already in use; choose another port (make up PORT=3001, "+
-			"apiary serve --listen 127.0.0.1:3001)", address)
+		return fmt.Errorf("address %s is already in use; choose another port (%s)",
+			address, howToSet("APIARY_GATEWAY_LISTEN", "make up PORT=3001, apiary serve --listen 127.0.0.1:3001"))
 	case err != nil:
 		return fmt.Errorf("listen for clients: %w", err)
 	}

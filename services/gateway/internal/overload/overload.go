@@ -65,7 +65,8 @@ type Detector struct {
 	// backlogs holds those of the last overloadHold, which do not overlap. A wait is reported after its end,
 	// and can then join several of them.
 	backlogs []backlog
-	until    time.Time // the gateway is overloaded before this time
+	until    time.Time     // the gateway is overloaded before this time
+	total    time.Duration // of all overloads, up to until
 }
 
 // NewDetector returns a Detector that is not overloaded. maxWait is the longest wait of a request that is
@@ -76,18 +77,22 @@ func NewDetector(maxWait time.Duration, log *slog.Logger, meter metric.Meter) (*
 		metric.WithDescription("1 while the gateway is overloaded and refuses typing and presence, and otherwise 0."))
 	shed, errShed := meter.Int64ObservableCounter("apiary_gateway_shed_total",
 		metric.WithDescription("Requests that were refused to relieve an overload, by kind of work."))
+	// An overload can begin and end between two scrapes of the gauge.
+	duration, errDuration := meter.Float64ObservableCounter("apiary_gateway_overload", metric.WithUnit("s"),
+		metric.WithDescription("Time for which the gateway has been overloaded."))
 	_, err := meter.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		var state int64
 		if d.Overloaded() {
 			state = 1
 		}
 		o.ObserveInt64(overloaded, state)
+		o.ObserveFloat64(duration, d.Duration().Seconds())
 		for w, label := range workLabels {
 			o.ObserveInt64(shed, d.shed[w].Load(), metric.WithAttributes(attribute.String("work", label)))
 		}
 		return nil
-	}, overloaded, shed)
-	return d, errors.Join(errOverloaded, errShed, err)
+	}, overloaded, shed, duration)
+	return d, errors.Join(errOverloaded, errShed, errDuration, err)
 }
 
 // observe records a long wait, and reports whether it made the gateway overloaded.
@@ -109,6 +114,7 @@ func (d *Detector) observe(start, end time.Time) (began bool) {
 	}
 	previous := d.until
 	d.until = later(previous, joined.end.Add(overloadHold))
+	d.total += max(d.until.Sub(later(previous, now)), 0)
 	return !now.Before(previous) && now.Before(d.until)
 }
 
@@ -131,6 +137,13 @@ func (d *Detector) Overloaded() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return time.Now().Before(d.until)
+}
+
+// Duration returns how long the gateway has been overloaded in total.
+func (d *Detector) Duration() time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.total - max(time.Until(d.until), 0)
 }
 
 // Sheds reports whether the caller must answer one piece of work with ErrShed, and counts it if so.

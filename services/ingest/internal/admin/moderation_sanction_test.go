@@ -269,7 +269,7 @@ func TestTimeout_BlocksWritesUntilLifted(t *testing.T) {
 		nostrtest.Tag("reason", "again")))
 	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.timeouts SET expires_at = now()`)
 	require.NoError(t, err)
-	f.MustAccept(f.CandidateIn(closed, "bob", nostrtest.Content("it is over")))
+	f.MustAccept(f.ValidatedEventIn(closed, "bob", nostrtest.Content("it is over")))
 	n, err := f.Moderation.PruneTimeouts(t.Context(), clock.Assume(time.Now().Add(time.Minute)), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, n)

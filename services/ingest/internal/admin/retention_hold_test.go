@@ -108,7 +108,7 @@ func TestHold_KeepsTheMessagesOfADeletedChannel(t *testing.T) {
 	f := newHoldFixture(t)
 	f.MustAccept(f.Chat("bob", "hall", "evidence"))
 	f.Set(`{"legal_hold":true}`)
-	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("hall")))
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteChannel, nostrtest.Channel("hall")))
 	_, err := f.Channels.SweepDeleted(t.Context(), clock.Assume(time.Now().Add(time.Hour)), 100)
 	require.NoError(t, err)
 	require.Equal(t, []string{"-evidence"}, export(f, true))

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 )
 
 // Clock is the "apiary clock" command.

@@ -216,6 +216,18 @@ VALUES ('stopped', 0, 1, now(), 'broken')`)
 			`WARNING postgres-standby: `, `WARNING backups: `, `WARNING audit-key: `, `WARNING trusted-proxies: `,
 			`WARNING quotas: .*connections`, `WARNING quotas: .*\n  Fix: Set --ingest.community-quota`,
 		}},
+		"lost objects, and backups after a rollback": {func(r *relay) {
+			r.exec(`SELECT media.lock_community(1);
+INSERT INTO media.blobs VALUES (1, sha256(''), 'blobs/1/file', 1, 1, '', '');
+INSERT INTO media.repositories (community_id, name, owner, channel_id, announcement, rules, pusher)
+VALUES (1, 'site', sha256(''), 1, '', '{}', '');
+INSERT INTO media.packs VALUES (1, 'site', 'blobs/1/git/pack', 1, '', 1);
+INSERT INTO public.apiary_migrations (version_id, is_applied) VALUES (99999, true);
+UPDATE ingest.backup_state SET unfinished = true`)
+		}, []string{
+			`ERROR files: uploaded files are missing.*\n  Fix: Run "apiary objects"`, `ERROR repositories: .*missing`,
+			`WARNING backups: the latest backup .* failed`, `WARNING backups: the schema is newer than this release`,
+		}},
 		"test email without a server": {func(r *relay) { r.doctor.Email = "olga@example.com" }, []string{
 			`ERROR email: no workflow replica sent the test email\n  Fix: Set --workflow.smtp-url`,
 		}},

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
@@ -15,10 +17,23 @@ import (
 )
 
 // The age is the default of the alert ApiaryBackupOverdue.
-var sqlBackups = stmt.Query0[findingRow](`
+//
+// After a rollback, the schema is newer than this release's version $1, and this release's "apiary backup"
+// refuses it. A backup since this replica's start at $2 shows that a newer program makes them.
+var sqlBackups = stmt.Query2[int64, time.Time, findingRow](`
 SELECT false AS is_error, 'no backup of all communities has finished in the last 36 hours' AS problem,
     'Schedule "apiary backup".' AS remedy
-FROM ingest.backup_state WHERE id = 1 AND snapshot_at < now() - interval '36 hours'`)
+FROM ingest.backup_state WHERE id = 1 AND snapshot_at < now() - interval '36 hours'
+UNION ALL
+SELECT false, 'the latest backup of all communities failed or was interrupted',
+    'Read the log of its job, or of apiary-backup.service, and run it again.'
+FROM ingest.backup_state WHERE id = 1 AND unfinished AND NOT ingest.backup_running()
+UNION ALL
+SELECT false, 'the schema is newer than this release, whose "apiary backup" therefore fails',
+    'Make the scheduled backup run the newer release, as "Roll back" in the upgrade guide shows, and run it once.'
+FROM ingest.backup_state WHERE id = 1 AND snapshot_at < $2
+    AND EXISTS (SELECT FROM public.apiary_migrations WHERE is_applied AND version_id > $1)`,
+	stmt.Scans("apiary_migrations"), stmt.WallClock("only reports"))
 
 // sqlReplication covers a standby that is asynchronous.
 var sqlStandby = stmt.Query0[findingRow](`
@@ -43,7 +58,8 @@ func AddChecklist(r *clusterstatus.Reporter, db *pgxpool.Pool, b *bus.Bus, relay
 		r.Add("keys", clusterstatus.Error("the relay key is a published evaluation key, so anyone can sign as the relay",
 			`Create one with "apiary auth keygen --relay", and rotate to it with --ingest.previous-relay-pubkey.`))
 	}
-	r.Probes["backups"] = query(db, sqlBackups)
+	started := time.Now()
+	r.Probes["backups"] = query(db, func() stmt.Rows[findingRow] { return sqlBackups(schema.Version(), started) })
 	if r.AllInOne {
 		return
 	}
