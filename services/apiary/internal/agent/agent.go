@@ -243,8 +243,9 @@ func (r *runner) newTurn(claim api.TurnClaim) *turn {
 }
 
 func (r *runner) sweep(ctx context.Context) {
+	clock := &threadstore.Clock{Store: r.store}
 	for ok := true; ok; ok = lifecycle.Sleep(ctx, sweepInterval) {
-		if err := r.store.Sweep(time.Now().Add(-r.cfg.Keep), r.cfg.MaxBytes); err != nil {
+		if err := r.store.Sweep(clock.Now().Add(-r.cfg.Keep), r.cfg.MaxBytes); err != nil {
 			r.log.WarnContext(ctx, "removing old directories failed", slog.Any("error", err))
 		}
 	}
