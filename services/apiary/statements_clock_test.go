@@ -17,33 +17,38 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-const timeColumn = `(\w+_at|(\w+_)?until|\w+_deadline)`
+const (
+	timeColumn = `\b(\w+_at|(\w+_)?until|\w+_deadline)\b`
+	wallClock  = `\(*(extract\(epoch FROM )?(now|clock_timestamp)\(\)`
+)
 
 var (
-	// findsOld matches a condition that a time has passed.
-	findsOld = regexp.MustCompile(`\b` + timeColumn + `\)* <=? | >=? (\w+\.)?` + timeColumn + `\b`)
-	// comparesWallClock matches a condition on the database's wall clock.
-	comparesWallClock = regexp.MustCompile(`([<>]=?|BETWEEN) \(*(extract\(epoch FROM )?(now|clock_timestamp)\(\)`)
-	deletes           = regexp.MustCompile(`\bDELETE\s+FROM\b`)
+	// beforeParameter and beforeWallClock match a condition that a stored time has passed.
+	beforeParameter = regexp.MustCompile(timeColumn + `\)* <=? (to_timestamp)?\(*\$\d|\$\d+ >=? (\w+\.)?` + timeColumn)
+	beforeWallClock = regexp.MustCompile(
+		`<=? ` + wallClock + `|NOT \(*[\w.]+ >=? ` + wallClock + `|` + wallClock + `( - [^<>=]+)? >`)
+	deletes = regexp.MustCompile(`\bDELETE\s+FROM\b`)
 )
 
 // trustsWallClock reports whether a statement could remove data by a time that is not confirmed. That applies
 // to one that deletes, to one that selects events for erasure, and to the first step of a sweep, which looks for
 // old rows in all communities.
 func trustsWallClock(d *stmt.Declaration) bool {
-	takes := func(param reflect.Type) bool { return slices.Contains(d.Params, param) }
+	takes := func(values ...any) bool {
+		return slices.ContainsFunc(values, func(v any) bool { return slices.Contains(d.Params, reflect.TypeOf(v)) })
+	}
 	removes := deletes.MatchString(d.SQL) || d.Row != nil && d.Row.String() == "events.Row"
-	sweeps := findsOld.MatchString(d.SQL) && !takes(reflect.TypeFor[tenant.ID]()) && !takes(reflect.TypeFor[[]tenant.ID]())
+	namesCommunities := takes(tenant.ID(0), []tenant.ID{}, []int64{}) || strings.Contains(d.SQL, "community_id = $")
 	switch {
-	case !removes && !sweeps:
+	case namesCommunities && !removes:
 		return false
-	case comparesWallClock.MatchString(d.SQL):
+	case beforeWallClock.MatchString(d.SQL):
 		return true
-	case !findsOld.MatchString(d.SQL):
+	case !beforeParameter.MatchString(d.SQL):
 		return false
 	}
-	isConfirmed := takes(reflect.TypeFor[clock.Time]()) || strings.Contains(d.SQL, "public.confirmed_now()")
-	return !isConfirmed || takes(reflect.TypeFor[time.Time]())
+	// Within a community, a time in Unix seconds is the created_at of a request, such as a deletion.
+	return takes(time.Time{}) || !namesCommunities && !takes(clock.Time{})
 }
 
 func TestStatements_DeleteByTheConfirmedTime(t *testing.T) {
@@ -62,7 +67,7 @@ WHERE p.prokind = 'f' AND p.pronamespace::regnamespace::text NOT IN ('pg_catalog
 	require.NoError(t, err)
 	require.NotEmpty(t, functions)
 	for _, f := range functions {
-		if deletes.MatchString(f.Text) && comparesWallClock.MatchString(f.Text) {
+		if deletes.MatchString(f.Text) && beforeWallClock.MatchString(f.Text) {
 			t.Errorf("%s deletes by the wall clock; compare with public.confirmed_now()", f.Name)
 		}
 	}

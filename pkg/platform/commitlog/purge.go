@@ -34,7 +34,8 @@ type startedPurge struct {
 var sqlStartPurge = stmt.Query3[string, int64, time.Duration, *startedPurge](`
 UPDATE commitlog.purges SET available_at = now() + $3::interval
 WHERE consumer = $1 AND id = $2 AND available_at <= now()
-RETURNING community_id AS community, pubkey, until, ` + postgres.Epoch + ` AS epoch`)
+RETURNING community_id AS community, pubkey, until, `+postgres.Epoch+` AS epoch`,
+	stmt.WallClock("the purge was requested"))
 
 var sqlPausePurge = stmt.Exec2[string, int64](`
 UPDATE commitlog.purges SET available_at = now() WHERE consumer = $1 AND id = $2`)

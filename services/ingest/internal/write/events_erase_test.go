@@ -36,7 +36,7 @@ func TestDeletion_ExpiresDependentsInPages(t *testing.T) {
 	f.MustAccept(f.ValidatedEvent("alice", storetest.Deletion(storetest.E(message))...))
 	require.Zero(t, visible(nostr.KindMessageEdit))
 	require.Equal(t, page, visible(nostr.KindMessagePin))
-	_, err := f.Events.SweepExpired(t.Context(), clock.Assume(time.Unix(nostrtest.Epoch), 0), 1000)
+	_, err := f.Events.SweepExpired(t.Context(), clock.Assume(time.Unix(nostrtest.Epoch, 0)), 1000)
 	require.NoError(t, err)
 	require.Zero(t, visible(nostr.KindMessagePin))
 }

@@ -36,7 +36,7 @@ func TestSweepExpired_FailureStopsNoOtherCommunity(t *testing.T) {
 		f.ValidatedEventIn(other, "alice", at(3)))
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.events SET body = 'damaged' WHERE community_id = $1`, f.Community)
 	require.NoError(t, err)
-	_, err = f.Events.SweepExpired(t.Context(), clock.Assume(time.Unix(nostrtest.Epoch+3), 0), 2)
+	_, err = f.Events.SweepExpired(t.Context(), clock.Assume(time.Unix(nostrtest.Epoch+3, 0)), 2)
 	require.Error(t, err)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events WHERE community_id = $1`, other))
 }

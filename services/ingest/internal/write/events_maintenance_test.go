@@ -35,12 +35,12 @@ func TestSweepExpired_ErasesInPages(t *testing.T) {
 		f.ValidatedEvent("bob", at("1700000005")),
 		f.ValidatedEventIn(second, "alice", at("1700000010")),
 	)
-	removed, err := f.Events.SweepExpired(t.Context(), clock.Assume(time.Unix(nostrtest.Epoch+4), 0), 100)
+	removed, err := f.Events.SweepExpired(t.Context(), clock.Assume(time.Unix(nostrtest.Epoch+4, 0)), 100)
 	require.NoError(t, err)
 	require.Zero(t, removed)
 	total := 0
 	for {
-		removed, err := f.Events.SweepExpired(t.Context(), clock.Assume(time.Unix(nostrtest.Epoch+20), 0), 1)
+		removed, err := f.Events.SweepExpired(t.Context(), clock.Assume(time.Unix(nostrtest.Epoch+20, 0)), 1)
 		require.NoError(t, err)
 		require.LessOrEqual(t, removed, 2, "at most one per community")
 		if total += removed; removed == 0 {

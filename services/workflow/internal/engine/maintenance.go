@@ -61,11 +61,12 @@ var sqlPruneVersions = stmt.Query1[clock.Time, sweep.Batch](
 
 var sqlPurgeRuns = stmt.Query[sweep.Scope, sweep.Batch](
 	sweep.Delete("runs", wherePurgedRun),
-	stmt.Uses("approvals_run_id_step_index_key", "runs_history"), stmt.ScansCommunity("definitions"))
+	stmt.Uses("approvals_run_id_step_index_key", "runs_history"), stmt.ScansCommunity("definitions"),
+	stmt.WallClock("the time is that of the request"))
 
 var sqlPurgeDefinitions = stmt.Query[sweep.Scope, sweep.Batch](
 	sweep.Delete("definitions", wherePurgedDefinition),
-	stmt.ScansCommunity("definitions"))
+	stmt.ScansCommunity("definitions"), stmt.WallClock("the time is that of the request"))
 
 // Tick calls tick on one replica, so that the limits on schedules do not grow with their number.
 func (e *Engine) Tick(ctx context.Context) error {

@@ -36,7 +36,8 @@ var sqlByWebhook = stmt.Query3[tenant.ID, uuid.UUID, []byte, *liveWorkflow](
 	selectWorkflows+`community_id = $1 AND id = $2 AND secret_hash = $3`, stmt.Uses("definitions_id"))
 
 var sqlStillDue = stmt.Query2[[]uuid.UUID, time.Time, *liveWorkflow](
-	selectWorkflows + `key = ANY ($1) AND next_fire_at <= $2 ORDER BY array_position($1, key)`)
+	selectWorkflows+`key = ANY ($1) AND next_fire_at <= $2 ORDER BY array_position($1, key)`,
+	stmt.WallClock("resetSchedules undoes an early run"))
 
 var sqlByTrigger = stmt.Query3[[]int64, []int64, []string, *liveWorkflow](`
 SELECT w.* FROM (SELECT DISTINCT * FROM unnest($1::bigint[], $2::bigint[], $3::text[]) AS q (community, channel, type))

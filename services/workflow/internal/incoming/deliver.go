@@ -61,7 +61,8 @@ WITH reserved AS (
     WHERE d.expires_at < now()
     RETURNING event_time
 )
-UPDATE workflow.webhooks SET last_event_time = event_time FROM reserved WHERE id = @id`)
+UPDATE workflow.webhooks SET last_event_time = event_time FROM reserved WHERE id = @id`,
+	stmt.WallClock("at worst, a retry posts twice"))
 
 type readDeliveryArgs struct {
 	Webhook  uuid.UUID

@@ -30,7 +30,8 @@ var sqlPruneWebhooks = stmt.Query0[sweep.Batch](
 	sweep.Delete("webhooks", whereChannelDeleted), stmt.Scans("webhooks"))
 
 var sqlPurgeWebhooks = stmt.Query[sweep.Scope, sweep.Batch](
-	sweep.Delete("webhooks", wherePurged), stmt.ScansCommunity("webhooks"))
+	sweep.Delete("webhooks", wherePurged), stmt.ScansCommunity("webhooks"),
+	stmt.WallClock("the time is that of the request"))
 
 // Prune deletes a batch of expired deliveries and threads, and of deleted channels' webhooks.
 func (s *Service) Prune(ctx context.Context, log *slog.Logger, now clock.Time) (more bool, err error) {

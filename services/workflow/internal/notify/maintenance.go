@@ -51,7 +51,7 @@ var resets = []clock.Reset{
 
 var sqlPurgeSubscribers = stmt.Query[sweep.Scope, sweep.Batch](
 	sweep.Delete("subscribers", wherePurgedSubscriber),
-	stmt.ScansCommunity("subscribers"))
+	stmt.ScansCommunity("subscribers"), stmt.WallClock("the time is that of the request"))
 
 var sqlPurgeEmailCodes = stmt.Query2[tenant.ID, *nostr.PubKey, sweep.Batch](
 	sweep.Delete("email_codes", wherePurgedCommunity),

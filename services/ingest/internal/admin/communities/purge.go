@@ -25,7 +25,8 @@ WHERE d.request_id = (
     SELECT request_id FROM ingest.community_deletions
     WHERE finished_at IS NULL AND (lease_holder = $1 OR lease_until < now())
     ORDER BY requested_at, request_id LIMIT 1 FOR UPDATE SKIP LOCKED)
-RETURNING d.request_id, d.community_id AS community`, stmt.Uses("community_deletions_open"))
+RETURNING d.request_id, d.community_id AS community`, stmt.Uses("community_deletions_open"),
+	stmt.WallClock("the deletion was requested"))
 
 var sqlAddRemoved = stmt.Exec2[string, int](`
 UPDATE ingest.community_deletions SET removed = removed + $2 WHERE request_id = $1`)

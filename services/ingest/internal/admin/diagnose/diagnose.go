@@ -68,7 +68,7 @@ SELECT true AS is_error, format('%s is read-only, because its move has been unfi
         SELECT host FROM ingest.community_hosts WHERE community_id = d.community_id AND is_primary LIMIT 1)) AS problem,
     'Finish the rerouting, or run "apiary community move" again, with --abandon to undo it.' AS remedy
 FROM commitlog.departures d WHERE state = 'sealed' AND changed_at < now() - interval '1 minute'`,
-	stmt.Scans("departures"), stmt.Uses("community_hosts_community"))
+	stmt.Scans("departures"), stmt.Uses("community_hosts_community"), stmt.WallClock("only reports"))
 
 // A key that came with a restore has no retired_at, and is reported only if the re-signing is
 // overdue.

@@ -53,7 +53,7 @@ FROM ingest.prompt_cursors c
 WHERE EXISTS (SELECT FROM ingest.hosted_agents a WHERE a.community_id = c.community_id OFFSET 0)
     AND EXISTS (SELECT FROM ingest.communities_by_id(c.community_id) WHERE archived_at IS NULL)`,
 	stmt.Uses("hosted_agents_pkey", "hosted_agents_due", "turns_overdue", "turn_approvals_pending"),
-	stmt.Scans("prompt_cursors"))
+	stmt.Scans("prompt_cursors"), stmt.WallClock("a turn can be prompted again"))
 
 var sqlOverdue = stmt.Query2[tenant.ID, int, *turn](
 	selectTurns("$1")+isOverdue+` LIMIT $2`,

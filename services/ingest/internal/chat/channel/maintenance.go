@@ -35,7 +35,7 @@ var sqlChannelMembersDue = stmt.Query1[int, policy.ChannelKey](`
 SELECT c.community_id AS community, c.h FROM ingest.channels c
 WHERE c.members_due_at <= now()
     AND (SELECT k.deleting_at IS NULL FROM ingest.communities k WHERE k.id = c.community_id)
-ORDER BY c.members_due_at LIMIT $1`, stmt.Uses("channels_members_due"))
+ORDER BY c.members_due_at LIMIT $1`, stmt.Uses("channels_members_due"), stmt.WallClock("only signs a list"))
 
 var sqlAreChannelMembersDue = stmt.Query2[tenant.ID, int64, bool](`
 SELECT coalesce(members_due_at <= now(), false) FROM ingest.channels WHERE community_id = $1 AND id = $2`)

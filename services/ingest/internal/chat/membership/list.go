@@ -31,7 +31,7 @@ ORDER BY `+position+` LIMIT $2`, stmt.Uses("community_members_order"))
 
 var sqlListsDue = stmt.Query1[int, tenant.ID](`
 SELECT id FROM ingest.communities WHERE members_due_at <= now() ORDER BY members_due_at LIMIT $1`,
-	stmt.Uses("communities_members_due"))
+	stmt.Uses("communities_members_due"), stmt.WallClock("only signs a list"))
 
 // A second replica finds that the list is no longer due.
 var sqlClaimList = stmt.Exec1[tenant.ID](`
