@@ -31,6 +31,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/importer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/personaldata"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
@@ -115,6 +116,7 @@ type Service struct {
 	keyTransfers *keytransfer.Store
 	names        *names.Server
 	holds        *retention.Holds
+	personalData *personaldata.Server
 	eventQuota   *eventquota.Counter
 	groups       *groups.Store
 	moderation   *moderation.Store
@@ -143,6 +145,7 @@ type Service struct {
 	inFlight  *semaphore.Weighted // bytes of submissions without a verdict
 	draining  <-chan struct{}     // closed when draining begins
 	vanished  lifecycle.Trigger   // a vanish request needs background cleanup
+	erased    lifecycle.Trigger   // a person was erased, so the log must be searched for copies
 	deleted   lifecycle.Trigger   // a community deletion was requested
 	regrouped lifecycle.Trigger   // channels wait for changes of their groups
 	replicaID string              // identifies this process in purge leases
@@ -183,6 +186,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		inFlight:   semaphore.NewWeighted(pendingBytes),
 		draining:   deps.Draining,
 		vanished:   lifecycle.NewTrigger(),
+		erased:     lifecycle.NewTrigger(),
 		deleted:    lifecycle.NewTrigger(),
 		regrouped:  lifecycle.NewTrigger(),
 		replicaID:  rand.Text(),

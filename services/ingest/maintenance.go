@@ -27,6 +27,7 @@ const (
 	channelPage  = 100
 	reminderPage = 100
 	vanishPage   = 16 // users
+	erasurePage  = 16 // communities
 	groupPage    = 16 // communities
 )
 
@@ -84,6 +85,10 @@ func (s *Service) jobs() []lifecycle.Job {
 		{
 			Name: "vanished-users", Interval: 10 * time.Minute, Wake: s.vanished.Fired,
 			Step: lifecycle.UntilEmpty(vanishPage, s.store.SweepVanished),
+		},
+		{
+			Name: "erased-copies", Interval: time.Minute, Wake: s.erased.Fired,
+			Step: lifecycle.UntilEmpty(erasurePage, s.personalData.SweepCopies),
 		},
 		{Name: "deleted-communities", Interval: 5 * time.Second, Wake: s.deleted.Fired, Step: s.purgeCommunity},
 		{Name: "member-lists", Interval: 2 * time.Second, Step: lifecycle.Sequence(

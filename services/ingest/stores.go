@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/offboarding"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/personaldata"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
@@ -81,6 +82,10 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.retention = &retention.Server{DB: s.store, Communities: s.communities, Log: s.log}
 	s.eventQuota = &eventquota.Counter{DB: s.store, DefaultQuota: s.cfg.CommunityQuota}
 	s.holds = &retention.Holds{DB: s.store, Communities: s.communities, OnExport: s.metrics.recordHoldExport}
+	s.personalData = &personaldata.Server{DB: s.store, Communities: s.communities, Wake: func() {
+		s.vanished.Fire()
+		s.erased.Fire()
+	}}
 
 	s.channels.Register(commands)
 	channel.RegisterConversations(commands,

@@ -353,3 +353,6 @@ func (c *Cluster) log(name string) *slog.Logger {
 
 // DatabaseURL returns the URL of the cluster's database, with the privileges of its owner.
 func (c *Cluster) DatabaseURL() string { return c.database }
+
+// DataDir returns the directory that the services share. It holds the object store.
+func (c *Cluster) DataDir() string { return c.dataDir }

@@ -185,3 +185,15 @@ END
 $$;
 REVOKE ALL ON FUNCTION workflow.current_url FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION workflow.current_url TO apiary_workflow;
+
+-- Exports
+-- =======
+
+-- A user's notification settings, for the export of their data. It omits the secrets of devices and addresses.
+CREATE OR REPLACE VIEW workflow.exported_subscribers AS
+SELECT s.community_id, s.pubkey, s.preferences,
+    (SELECT a.address FROM workflow.email_addresses a
+        WHERE a.pubkey = s.pubkey AND a.community_id = s.community_id) AS email,
+    ARRAY(SELECT d.name FROM workflow.devices d WHERE d.pubkey = s.pubkey AND d.community_id = s.community_id) AS devices
+FROM workflow.subscribers s;
+GRANT SELECT ON workflow.exported_subscribers TO apiary_ingest;

@@ -20,6 +20,7 @@ var inertColumns = map[string][]string{
 		"ingest.addresses", "ingest.tombstones", "ingest.address_tombstones", "ingest.vanished", "ingest.reactions",
 		"ingest.replies", "ingest.reply_counts", "ingest.commands", "ingest.attachments", "ingest.channel_files",
 		"ingest.names", "ingest.read_positions", "ingest.key_notices", "ingest.admissions", "ingest.huddles",
+		"ingest.erasures",
 		"ingest.community_deletions", "ingest.used_auth_events", "ingest.used_operator_auth_events",
 		"media.blobs", "media.uploads", "media.key_usage", "media.blocked", "media.packs",
 		"workflow.skips", "workflow.webhook_deliveries", "workflow.webhook_threads",

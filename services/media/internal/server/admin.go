@@ -48,3 +48,7 @@ func (s *server) setBlocked(blocked bool) httpapi.Handler[api.BlobRef, api.Block
 		}
 	}
 }
+
+func (s *server) export(ctx context.Context, c httpapi.Caller, in api.FileExportQuery) (api.FileExportChunk, error) {
+	return s.Catalog.Export(ctx, c.PubKey, in)
+}

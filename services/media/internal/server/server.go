@@ -103,6 +103,7 @@ func (s *server) routes() *httpapi.Mux {
 	httpapi.Handle(m, api.GetMediaUsage, s.usage)
 	httpapi.Handle(m, api.BlockBlob, s.setBlocked(true))
 	httpapi.Handle(m, api.UnblockBlob, s.setBlocked(false))
+	httpapi.Handle(m, api.ExportFiles, s.export)
 	return m
 }
 

@@ -11,6 +11,7 @@ import {
   SmilePlus,
   SunMoon,
   UserPen,
+  UserX,
 } from "lucide-react";
 import { lazy, type PropsWithChildren } from "react";
 import { Link } from "wouter";
@@ -26,6 +27,15 @@ import { startSignIn, useSignInInfo } from "./company";
 import { KeyBackup } from "./KeyBackup";
 
 const StatusForm = lazy(() => import("./StatusForm"));
+const DeleteAccount = lazy(() => import("./DeleteAccount"));
+
+const openDeleteAccount = () =>
+  openDialog(
+    "Delete your account?",
+    <Boundary>
+      <DeleteAccount />
+    </Boundary>,
+  );
 
 const openStatus = () =>
   openDialog(
@@ -120,6 +130,11 @@ export function AccountMenu({ onEditProfile, children }: PropsWithChildren<{ onE
           Use {otherScheme} theme
         </Menu.Item>
         <Menu.Divider />
+        {onEditProfile && (
+          <Menu.Item leftSection={<UserX />} onClick={openDeleteAccount}>
+            Delete account
+          </Menu.Item>
+        )}
         <Menu.Item leftSection={<LogOut />} onClick={confirmSignOut}>
           Sign out
         </Menu.Item>

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -72,6 +73,11 @@ func (s *Service) Prune(ctx context.Context, log *slog.Logger, now clock.Time) (
 // Purge deletes a batch of a community's or a user's notification state. It implements
 // commitlog.Consumer.Purge.
 func (s *Service) Purge(ctx context.Context, p commitlog.Purge) (done bool, err error) {
+	if p.PubKey != nil {
+		if _, err := sqlWithdrawCodes(p.Community, *p.PubKey).Exec(ctx, s.db); err != nil {
+			return false, fmt.Errorf("withdraw email codes: %w", err)
+		}
+	}
 	return sweep.Purge(ctx, s.db,
 		sqlPurgeSubscribers(sweep.ScopeOf(p)),
 		sqlPurgeEmailCodes(p.Community, p.PubKey),

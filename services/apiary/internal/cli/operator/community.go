@@ -40,6 +40,8 @@ type Community struct {
 	MemberRemove memberRemoveCmd `cmd:"" help:"Remove a member, effective immediately."`
 	Offboard     offboardCmd     `cmd:"" help:"Ban a person who is leaving, even an owner, and revoke all that acts for them. Shows the consequences first."`
 	Reinstate    reinstateCmd    `cmd:"" help:"Let a banned or deactivated person return, such as an owner who is locked out."`
+	ExportPerson exportPersonCmd `cmd:"" help:"Write a person's account, events and files to a ZIP archive."`
+	Erase        eraseCmd        `cmd:"" help:"Offboard a person and permanently delete their data."`
 }
 
 // communityFlags are shared by the commands whose first argument is an existing community.

@@ -75,11 +75,12 @@ UPDATE ingest.hosted_agents SET prompters = array_remove(array_replace(prompters
 WHERE community_id = $1 AND $2 = ANY (prompters)`,
 	stmt.Uses("hosted_agents_pkey"))
 
-// sqlForgetUser deletes the turns that user $2 asked for, and the user's agents.
+// sqlForgetUser deletes the turns that user $2 asked for, and the user's agents. An erased user can
+// itself be a hosted agent.
 var sqlForgetUser = stmt.Exec2[tenant.ID, nostr.PubKey](`
 WITH asked AS (DELETE FROM ingest.turns WHERE asker = $2 AND community_id = $1), owned AS (
     DELETE FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = ANY (ARRAY(
-        SELECT pubkey FROM ingest.agents WHERE owner = $2 AND community_id = $1))
+        SELECT pubkey FROM ingest.agents WHERE owner = $2 AND community_id = $1) || $2::bytea)
     RETURNING pubkey)
 DELETE FROM ingest.credentials WHERE community_id = $1 AND issuer = ANY (ARRAY(SELECT pubkey FROM owned))`,
 	stmt.Uses("agents_owner", "credentials_issuer", "turns_asker"), stmt.ScansCommunity("hosted_agents"))

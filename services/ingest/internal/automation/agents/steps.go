@@ -32,6 +32,15 @@ SELECT EXISTS (SELECT FROM ingest.events e
     WHERE e.community_id = $1 AND e.id = (SELECT reply FROM ingest.turns WHERE community_id = $1 AND id = $2)
         AND ` + access.Live("$1", "e", access.DatabaseTime) + `)`)
 
+var sqlDeleteOutput = stmt.Exec1[tenant.ID](`
+UPDATE ingest.turns SET progress = '{}', reply = NULL
+WHERE community_id = $1 AND public.whole_community(community_id) AND reply IS NOT NULL`, stmt.ScansCommunity("turns"))
+
+// DeleteOutput deletes the output of the steps of all finished turns in tx's community. Their records remain.
+func DeleteOutput(ctx context.Context, tx *txn.Tx) error {
+	return tx.Run(ctx, "delete output of turns", sqlDeleteOutput(tx.Community))
+}
+
 // withholdLostSteps empties t's progress if its thread now has a reader who may not read all that t could. A title
 // or the narration can quote any of that.
 func (t *turn) withholdLostSteps(ctx context.Context, r txn.Reader) error {

@@ -106,7 +106,11 @@ func setHidden(ctx context.Context, tx *txn.Tx, h string, hide bool) error {
 // clearHidden undoes the hide commands that a vanish request erases. The user remains a
 // participant, so the others keep their side of each conversation.
 func clearHidden(ctx context.Context, tx *txn.Tx) error {
-	tag, err := sqlClearHidden(tx.Community, tx.Actor, tx.Event.CreatedAt).Exec(ctx, tx.Conn)
+	until := tx.Now
+	if tx.Event != nil {
+		until = tx.Event.CreatedAt
+	}
+	tag, err := sqlClearHidden(tx.Community, tx.Actor, until).Exec(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("clear hidden conversations: %w", err)
 	}

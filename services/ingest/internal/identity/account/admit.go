@@ -208,7 +208,7 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 	case deactivated:
 		return a, ErrDeactivated
 	case l.OwnKey.IsZero():
-		err = s.useEscrow(provider, &p)
+		err = s.useEscrow(ctx, tx, provider, &p)
 	default:
 		err = link(ctx, tx, provider, &p, l.OwnKey)
 	}
@@ -281,7 +281,7 @@ func isDeactivated(ctx context.Context, tx *txn.Tx, p Person, c Claims) (deactiv
 }
 
 // useEscrow checks that the relay holds p's key. It sets a new one in p if there is none.
-func (s *Store) useEscrow(provider Provider, p *Person) error {
+func (s *Store) useEscrow(ctx context.Context, tx *txn.Tx, provider Provider, p *Person) error {
 	switch {
 	case provider.ForbidEscrow:
 		return ErrNoEscrow
@@ -289,6 +289,9 @@ func (s *Store) useEscrow(provider Provider, p *Person) error {
 		_, err := s.openKey(*p) // a session is useless if the escrow secret is wrong
 		return err
 	case !p.PubKey.IsZero():
+		if banned, err := tx.IsBanned(ctx, p.PubKey); err != nil || banned { // an erasure has deleted the key in escrow
+			return cmp.Or(err, error(errBanned))
+		}
 		// The lease is not renewed either. An admin may have rebound the account to someone else's key.
 		return ErrSelfHeld
 	}

@@ -201,6 +201,16 @@ func Usable(ctx context.Context, r txn.Reader, id string) (api.Token, error) {
 	return t, err
 }
 
+// recentSignIn is how long after a sign-in its session may do what cannot be undone.
+const recentSignIn = 10 * time.Minute
+
+// IsRecentSignIn reports whether the session with the given ID comes directly from a sign-in in the last ten
+// minutes. It returns ErrEnded if the session has expired or was revoked.
+func IsRecentSignIn(ctx context.Context, tx *txn.Tx, id string) (bool, error) {
+	session, err := Usable(ctx, tx.Reader, id)
+	return err == nil && session.Parent == "" && tx.Now-session.CreatedAt <= int64(recentSignIn.Seconds()), err
+}
+
 // Modify calls fn under the community lock, unless the caller's credential has ended.
 func (s *Server) Modify(ctx context.Context, c httpapi.Caller, fn func(*txn.Tx) error) error {
 	_, err := s.DB.Modify(httpapi.WithCaller(ctx, c), c.Community, c.PubKey, fn)

@@ -5,7 +5,6 @@ package escrow
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
@@ -22,9 +21,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
-
-// maxExportAge is how long after a sign-in its session may export the key.
-const maxExportAge = 10 * time.Minute
 
 var sqlAllowsExport = stmt.Query1[tenant.ID, bool](`SELECT key_export FROM ingest.communities WHERE id = $1`)
 
@@ -126,13 +122,13 @@ func (s *Server) export(ctx context.Context, c httpapi.Caller, in api.KeyRequest
 		if err != nil {
 			return fmt.Errorf("read key_export: %w", err)
 		}
-		session, err := credential.Usable(ctx, tx.Reader, c.Session)
+		recent, err := credential.IsRecentSignIn(ctx, tx, c.Session)
 		switch {
 		case err != nil:
 			return err
 		case !allowed:
 			return errExportOff
-		case session.Parent != "", tx.Now-session.CreatedAt > int64(maxExportAge.Seconds()):
+		case !recent:
 			return errExportAge
 		}
 		if out.Text, err = nip44.Encrypt(key, in.Recipient, key.Hex()); err != nil {

@@ -133,6 +133,8 @@ const (
 
 	UserAllowed       Action = "user.allowed" // unbanned and added as a member
 	UserBanned        Action = "user.banned"
+	UserErased        Action = "user.erased"   // one of the person's keys
+	UserExported      Action = "user.exported" // one page
 	UserUnbanned      Action = "user.unbanned"
 	UserOffboarded    Action = "user.offboarded" // also bans the user
 	UserReinstated    Action = "user.reinstated" // by the operator

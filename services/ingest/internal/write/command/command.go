@@ -143,7 +143,7 @@ func (r *Registry) Replay(ctx context.Context, tx *txn.Tx, ve *policy.ValidatedE
 }
 
 // OnVanish registers fn to remove a feature's per-user state when tx.Actor requests to vanish
-// (NIP-62). It runs under the community lock and must be idempotent.
+// (NIP-62) or is erased. tx.Event is nil for an erasure. fn runs under the community lock and must be idempotent.
 func (r *Registry) OnVanish(fn func(ctx context.Context, tx *txn.Tx) error) {
 	r.onVanish = append(r.onVanish, fn)
 }

@@ -8,10 +8,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 type insertVanishedArgs struct {
@@ -49,11 +52,8 @@ WHERE t.key = ingest.index_key(@community, 'p', ingest.tag_key(@pubkey)) AND t.c
     AND e.created_at <= @until AND @pubkey = ANY (e.audience)
 LIMIT @limit`, stmt.Uses("event_tags_key"))
 
-// sqlUnfinishedVanished returns the vanished users who still have stored events. The ID of zeros has the
-// highest ord.
-var sqlUnfinishedVanished = stmt.Query1[int, vanishRequest](`
-SELECT v.community_id AS community, v.pubkey, v.until
-FROM ingest.vanished v, LATERAL (SELECT ingest.ord(v.until, int8send(0))) AS last (ord)
+// whereUnfinished selects the vanished users v who still have stored events. The ID of zeros has the highest ord.
+const whereUnfinished = `, LATERAL (SELECT ingest.ord(v.until, int8send(0))) AS last (ord)
 WHERE EXISTS (
         SELECT FROM ingest.events e
         WHERE e.community_id = v.community_id AND e.author_key = ingest.author_key(v.pubkey) AND e.ord <= last.ord
@@ -61,8 +61,28 @@ WHERE EXISTS (
     OR EXISTS (
         SELECT FROM ingest.event_tags t
         WHERE t.key = ingest.index_key(v.community_id, 'p', ingest.tag_key(v.pubkey)) AND t.ord <= last.ord
-            AND t.community_id = v.community_id AND t.kind = 1059)
+            AND t.community_id = v.community_id AND t.kind = 1059)`
+
+var sqlUnfinishedVanished = stmt.Query1[int, vanishRequest](`
+SELECT v.community_id AS community, v.pubkey, v.until FROM ingest.vanished v`+whereUnfinished+`
 LIMIT $1`, stmt.Scans("vanished"), stmt.Uses("event_tags_key", "events_author"))
+
+var sqlIsVanishing = stmt.Query2[tenant.ID, [][]byte, bool](`
+SELECT EXISTS (SELECT FROM (
+    SELECT $1::bigint AS community_id, k.pubkey, `+access.VanishedUntil("$1", "k.pubkey")+` AS until
+    FROM unnest($2::bytea[]) AS k (pubkey) OFFSET 0) AS v`+whereUnfinished+`)`,
+	stmt.Uses("event_tags_key", "events_author"))
+
+// sqlLatestWrite returns the time $3, or the timestamp of key $2's newest event, mention or upload if that is later.
+// A client's clock can be ahead. The upper bits of ord are created_at.
+var sqlLatestWrite = stmt.Query3[tenant.ID, nostr.PubKey, int64, int64](`
+SELECT greatest($3::bigint,
+    (SELECT ord >> 30 FROM ingest.events WHERE community_id = $1 AND author_key = ingest.author_key($2)
+        ORDER BY ord DESC LIMIT 1),
+    (SELECT ord >> 30 FROM ingest.event_tags
+        WHERE key = ingest.index_key($1, 'p', ingest.tag_key($2)) AND community_id = $1 ORDER BY ord DESC LIMIT 1),
+    (SELECT max(signed_at) FROM media.live_uploads WHERE pubkey = $2 AND community_id = $1
+        AND uploaded_at > '-infinity'))`, stmt.Uses("events_author", "event_tags_key", "uploads_pubkey"))
 
 // VanishPage is the maximum number of events, and separately of gift wraps, that one transaction
 // erases for a vanish request (NIP-62). It bounds the time under the community lock. The
@@ -90,6 +110,45 @@ func (v vanishRequest) queue(b *pgx.Batch, found func(storedEvent), full func())
 		})
 		query.QueueEach(b, count)
 	}
+}
+
+// queueRecord stores the request, which hides the covered events and files, and revokes the user's credentials.
+// id is that of the kind 62 event, if there is one.
+func (v vanishRequest) queueRecord(b *pgx.Batch, id nostr.ID) {
+	txn.EndCredentials(v.Community, [][]byte{v.PubKey[:]}).Queue(b)
+	sqlInsertVanished(insertVanishedArgs{Community: v.Community, PubKey: v.PubKey, CreatedAt: v.Until, ID: id}).Queue(b)
+}
+
+// Vanish does what a request to vanish from key would, for everything that key has written. It checks no policy,
+// and leaves all events to SweepVanished. tx must hold the community lock.
+func (s *Store) Vanish(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
+	until, err := sqlLatestWrite(tx.Community, key, tx.Now).One(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("find latest event: %w", err)
+	}
+	actor := tx.Actor
+	tx.Actor = key // the hooks act on the request's author
+	err = s.cfg.Commands.Vanish(ctx, tx)
+	tx.Actor = actor
+	if err != nil {
+		return err
+	}
+	b := &pgx.Batch{}
+	vanishRequest{tx.Community, key, until}.queueRecord(b, nostr.ID{})
+	commitlog.Purge{Community: tx.Community, PubKey: &key, Until: until}.Queue(b)
+	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+		return fmt.Errorf("record request to vanish: %w", err)
+	}
+	return nil
+}
+
+// IsVanishing reports whether SweepVanished has events of any of keys left to erase.
+func IsVanishing(ctx context.Context, r txn.Reader, keys [][]byte) (bool, error) {
+	vanishing, err := sqlIsVanishing(r.Community, keys).One(ctx, r.Conn)
+	if err != nil {
+		return false, fmt.Errorf("find vanished events: %w", err)
+	}
+	return vanishing, nil
 }
 
 // queueVanishing reads the events that e will erase. The community lock keeps the result

@@ -105,10 +105,7 @@ func (t *transaction) queueEffects(b *pgx.Batch, e *entry) {
 		}
 	case e.Vanish != nil:
 		queueErase(b, e.erase, true)
-		txn.EndCredentials(e.Community, [][]byte{e.Event.PubKey[:]}).Queue(b)
-		sqlInsertVanished(insertVanishedArgs{
-			Community: e.Community, PubKey: e.Event.PubKey, CreatedAt: e.Event.CreatedAt, ID: e.Event.ID,
-		}).Queue(b)
+		vanishRequest{e.Community, e.Event.PubKey, e.Event.CreatedAt}.queueRecord(b, e.Event.ID)
 		t.audit(e, audit.UserVanished, audit.User(e.Event.PubKey))
 	}
 }

@@ -1,0 +1,206 @@
+package personaldata
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/offboarding"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+// banReason is what moderators see in the list of bans.
+const banReason = "erased"
+
+var sqlUnderHold = stmt.Query1[tenant.ID, bool](`SELECT legal_hold FROM ingest.communities WHERE id = $1`)
+
+// sqlEraseKey deletes what outlasts a request to vanish from key $2, and starts the search for copies. The name
+// would otherwise be shown until the sweep reaches the profile. A tombstone of an address holds its d tag.
+var sqlEraseKey = stmt.Exec2[tenant.ID, nostr.PubKey](`
+WITH names AS (DELETE FROM ingest.names WHERE community_id = $1 AND pubkey = $2),
+tombstones AS (DELETE FROM ingest.address_tombstones WHERE community_id = $1 AND pubkey = $2),
+author AS (UPDATE ingest.archived_identities SET email_hash = NULL WHERE community_id = $1 AND pubkey = $2)
+INSERT INTO ingest.erasures (community_id, pubkey) VALUES ($1, $2) ON CONFLICT DO NOTHING`,
+	stmt.Uses("names_pkey"), stmt.ScansCommunity("address_tombstones"))
+
+type describeArgs struct {
+	Community tenant.ID
+	Current   nostr.PubKey
+	Keys      [][]byte
+	Limit     int
+}
+
+type describeRow struct {
+	Name, Role               string
+	Events, Files, FileBytes int64
+	Pending                  []string
+}
+
+var sqlDescribe = stmt.Query[describeArgs, describeRow](`
+SELECT coalesce((SELECT name FROM ingest.shown_names WHERE community_id = @community AND pubkey = @current), '')
+        AS name,
+    `+access.RoleOf("@community", "@current")+` AS role,
+    (SELECT count(*) FROM (
+        SELECT FROM unnest(@keys::bytea[]) AS k (pubkey) CROSS JOIN LATERAL (
+            SELECT FROM ingest.events e
+            WHERE e.community_id = @community AND e.author_key = ingest.author_key(k.pubkey) OFFSET 0) AS e
+        LIMIT @limit) AS counted) AS events,
+    uploads.files, uploads.file_bytes,
+    ARRAY(SELECT consumer FROM commitlog.purges WHERE community_id = @community AND pubkey = ANY (@keys)
+        UNION SELECT 'ingest' FROM ingest.erasures WHERE community_id = @community AND pubkey = ANY (@keys)
+        ORDER BY 1) AS pending
+FROM (
+    SELECT count(*) AS files, coalesce(sum(u.size), 0)::bigint AS file_bytes
+    FROM unnest(@keys::bytea[]) AS k (pubkey) CROSS JOIN LATERAL (
+        SELECT (SELECT b.size FROM media.live_blobs b WHERE b.community_id = u.community_id AND b.sha256 = u.sha256)
+        FROM media.live_uploads u
+        WHERE u.pubkey = k.pubkey AND u.community_id = @community AND u.uploaded_at > '-infinity' OFFSET 0) AS u (size)
+) AS uploads`,
+	stmt.Uses("events_author", "uploads_pubkey", "uploads_pkey", "names_pkey"), stmt.Scans("purges"),
+	stmt.ScansCommunity("erasures"))
+
+var (
+	errHeld = fault.New(fault.Restricted,
+		"the community is under a legal hold, so nobody can be erased until the operator turns legal_hold off")
+	errKeepsRecords = fault.New(fault.Restricted,
+		"this community keeps its records, so only the relay's operator can erase you")
+	errOwner = fault.New(fault.Restricted,
+		"an owner cannot delete their account; ask the relay's operator to transfer the ownership first")
+	errOldSession = fault.New(fault.Restricted, "sign in again to delete your account").
+			WithCode(errcode.RecentSignInRequired)
+)
+
+// describe implements api.GetErasure.
+func (s *Server) describe(ctx context.Context, _ httpapi.Caller, in api.PersonQuery) (out api.Erasure, err error) {
+	err = s.read(ctx, in, func(r txn.Reader, keys []nostr.PubKey) error {
+		args := describeArgs{Community: r.Community, Current: keys[0], Keys: bytesOf(keys), Limit: api.MaxErasureCount}
+		row, err := sqlDescribe(args).One(ctx, r.Conn)
+		if err != nil {
+			return fmt.Errorf("count stored data: %w", err)
+		}
+		out = api.Erasure{
+			Keys: keys, Name: row.Name, Role: row.Role, Events: row.Events, Files: row.Files, FileBytes: row.FileBytes,
+			Pending: row.Pending,
+		}
+		vanishing, err := events.IsVanishing(ctx, r, args.Keys)
+		if err != nil {
+			return err
+		}
+		if vanishing && !slices.Contains(out.Pending, string(api.Ingest)) {
+			out.Pending = append(out.Pending, string(api.Ingest))
+		}
+		if len(out.Pending) == 0 { // a preview must not promise what the erasure would refuse
+			return refuseUnderHold(ctx, r)
+		}
+		return nil
+	})
+	return out, err
+}
+
+// erasePerson implements api.ErasePerson.
+func (s *Server) erasePerson(ctx context.Context, c httpapi.Caller, in api.PersonRef) (api.Empty, error) {
+	community, err := s.Communities.Resolve(ctx, in.CommunityRef)
+	if err != nil {
+		return api.Empty{}, err
+	}
+	_, err = s.DB.Modify(ctx, community, c.PubKey, func(tx *txn.Tx) error {
+		if err := s.erase(ctx, tx, in.PubKey); err != nil {
+			return err
+		}
+		// Any turn may have read the person's messages. A member who deletes their account must not be able to
+		// destroy the records of other people's turns, so that output stays until it expires.
+		return agents.DeleteOutput(ctx, tx)
+	})
+	return api.Empty{}, err
+}
+
+// deleteAccount implements api.DeleteAccount.
+func (s *Server) deleteAccount(ctx context.Context, c httpapi.Caller, _ api.Empty) (api.Empty, error) {
+	_, err := s.DB.ModifyActive(ctx, c.Community, c.PubKey, func(tx *txn.Tx) error {
+		if err := authorizeDeletion(ctx, tx, c.Session); err != nil {
+			return err
+		}
+		return s.erase(ctx, tx, tx.Actor)
+	})
+	return api.Empty{}, err
+}
+
+// authorizeDeletion checks that tx.Actor may delete their account. session is empty for a signed request.
+func authorizeDeletion(ctx context.Context, tx *txn.Tx, session string) error {
+	role, err := tx.Role(ctx, tx.Actor)
+	if err != nil {
+		return err
+	}
+	// The gateway has checked this too, but before the lock. A thief whose key has just been replaced must not
+	// erase the person who now has its history.
+	banned, err := tx.IsBanned(ctx, tx.Actor)
+	switch {
+	case err != nil:
+		return err
+	case banned:
+		return policy.Banned.Fault(nil)
+	case tx.CommunityState().ForbidsVanishing:
+		return errKeepsRecords
+	case role == access.RoleOwner:
+		return errOwner
+	case session == "":
+		return nil
+	}
+	recent, err := credential.IsRecentSignIn(ctx, tx, session)
+	if err == nil && !recent {
+		return errOldSession
+	}
+	return err
+}
+
+// erase offboards the person who has or had key, and starts to delete their data. It is idempotent.
+func (s *Server) erase(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
+	if err := refuseUnderHold(ctx, tx.Reader); err != nil {
+		return err
+	}
+	keys, err := keysOf(ctx, tx.Reader, key)
+	if err != nil {
+		return err
+	}
+	if err := offboarding.Offboard(ctx, tx, keys[0], banReason); err != nil {
+		return err
+	}
+	for _, key := range keys {
+		if err := account.Erase(ctx, tx, key); err != nil {
+			return err
+		}
+		if err := s.DB.Vanish(ctx, tx, key); err != nil {
+			return err
+		}
+		if err := tx.Run(ctx, "erase key", sqlEraseKey(tx.Community, key)); err != nil {
+			return err
+		}
+		tx.Audit(audit.UserErased, audit.User(key))
+	}
+	tx.Effects.Committed = append(tx.Effects.Committed, s.Wake)
+	return nil
+}
+
+func refuseUnderHold(ctx context.Context, r txn.Reader) error {
+	switch held, err := sqlUnderHold(r.Community).One(ctx, r.Conn); {
+	case err != nil:
+		return fmt.Errorf("read legal_hold: %w", err)
+	case held:
+		return errHeld
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+// Package personaldata erases and exports the data of one person (ADR 178).
+//
+// An erasure offboards the person, and then does for each of the person's keys what a request to vanish
+// (NIP-62) does. It also deletes what such a request leaves: the account's details, the escrowed key, and the
+// copies in events that the relay has signed. One transaction records all of that work, and jobs finish it.
+package personaldata
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+var sqlReplacedKeys = stmt.Query2[tenant.ID, nostr.PubKey, nostr.PubKey](`
+SELECT pubkey FROM ingest.archived_identities
+WHERE community_id = $1 AND public.whole_community(community_id) AND replaced_by = $2 ORDER BY pubkey`,
+	stmt.ScansCommunity("archived_identities"))
+
+var sqlIsRelayKey = stmt.Query1[nostr.PubKey, bool](`SELECT EXISTS (SELECT FROM ingest.relay_keys WHERE pubkey = $1)`)
+
+var errRelayKey = fault.New(fault.Invalid, "this is the relay's own key, and not a person's")
+
+// Server implements the operations of this package, and the search for copies. It is safe for concurrent
+// use, also by multiple replicas.
+type Server struct {
+	DB          *events.Store
+	Communities *communities.Store
+	// Wake starts the jobs that finish an erasure. It is required, and must not block.
+	Wake func()
+}
+
+// Handle registers the operations.
+func (s *Server) Handle(m *httpapi.Mux) {
+	httpapi.Handle(m, api.GetErasure, s.describe)
+	httpapi.Handle(m, api.ErasePerson, s.erasePerson)
+	httpapi.Handle(m, api.DeleteAccount, s.deleteAccount)
+	httpapi.Handle(m, api.ExportAccount, s.exportAccount)
+	httpapi.Handle(m, api.ExportEvents, s.exportEvents)
+}
+
+// keysOf returns the keys of the person who has or had key, starting with the current key.
+func keysOf(ctx context.Context, r txn.Reader, key nostr.PubKey) ([]nostr.PubKey, error) {
+	switch isRelay, err := sqlIsRelayKey(key).One(ctx, r.Conn); {
+	case err != nil:
+		return nil, fmt.Errorf("read relay keys: %w", err)
+	case isRelay:
+		return nil, errRelayKey
+	}
+	current, err := r.CurrentKey(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	replaced, err := sqlReplacedKeys(r.Community, current).All(ctx, r.Conn)
+	if err != nil {
+		return nil, fmt.Errorf("read replaced keys: %w", err)
+	}
+	return append([]nostr.PubKey{current}, replaced...), nil
+}
+
+// read calls fn without locks, with the keys of the person that q selects.
+func (s *Server) read(ctx context.Context, q api.PersonQuery, fn func(txn.Reader, []nostr.PubKey) error) error {
+	community, err := s.Communities.Resolve(ctx, api.CommunityRef{Host: q.Host})
+	if err != nil {
+		return err
+	}
+	return s.DB.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) error {
+		keys, err := keysOf(ctx, r, q.PubKey)
+		if err != nil {
+			return err
+		}
+		return fn(r, keys)
+	})
+}
+
+// bytesOf returns keys in the form of a bytea[] parameter.
+func bytesOf(keys []nostr.PubKey) [][]byte {
+	list := make([][]byte, len(keys))
+	for i := range keys {
+		list[i] = keys[i][:]
+	}
+	return list
+}

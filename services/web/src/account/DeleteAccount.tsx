@@ -1,0 +1,57 @@
+import { Text, TextInput } from "@mantine/core";
+import { forgetDevice } from "../notifications/push";
+import { codeOf } from "../relay/errors";
+import { api, useApi } from "../relay/http";
+import { relaySigns, sign, signOut } from "../relay/session";
+import { useMyRole } from "../state/people";
+import { type Fields, Form } from "../ui/actions";
+import { Async } from "../ui/states";
+import { startSignIn } from "./company";
+
+const confirmation = "delete";
+
+async function deleteAccount(field: Fields) {
+  if (field("confirmation").toLowerCase() !== confirmation)
+    throw new Error(`Type "${confirmation}" to confirm.`);
+  try {
+    // The relay refuses an old session, so a browser that has the key signs the request.
+    await api("DELETE /api/account", relaySigns() ? {} : { signer: sign });
+  } catch (error) {
+    if (codeOf(error) !== "recent_sign_in_required") throw error;
+    return startSignIn(false);
+  }
+  await forgetDevice();
+  await signOut();
+}
+
+/** Erases the user from the community, or explains why only the operator can. */
+export default function DeleteAccount() {
+  const settings = useApi("GET /api/settings");
+  const isOwner = useMyRole() === "owner";
+  return (
+    <Async result={settings}>
+      {({ forbid_vanishing, legal_hold }) => {
+        if (forbid_vanishing || legal_hold)
+          return <Text>This community keeps its records. To have your data erased, ask an admin.</Text>;
+        if (isOwner)
+          return <Text>You own this community. Ask the relay's operator to transfer it first.</Text>;
+        return (
+          <Form submit="Delete account" button={{ color: "red.9" }} onSubmit={deleteAccount}>
+            <Text>
+              This permanently deletes your profile, messages, files, workflows and agents in this community.
+              You cannot come back unless an admin lets you. Other people's replies and quotes, your Git
+              commits and the audit log remain.
+            </Text>
+            {relaySigns() && <Text>You may have to sign in again and repeat this step.</Text>}
+            <TextInput
+              name="confirmation"
+              label={`Type "${confirmation}" to confirm`}
+              autoComplete="off"
+              required
+            />
+          </Form>
+        );
+      }}
+    </Async>
+  );
+}
