@@ -70,5 +70,7 @@ func (s *Service) maintain(ctx context.Context) error {
 	if lastErr == nil {
 		s.metrics.verifiedAt.Record(ctx, time.Now().Unix())
 	}
-	return errors.Join(lastErr, s.store.ExpireKeys(ctx))
+	expired, err := s.store.ExpireKeys(ctx)
+	clock.LogSweep(ctx, s.log, slog.LevelInfo, "idempotency keys", expired)
+	return errors.Join(lastErr, err)
 }

@@ -120,7 +120,7 @@ func (s *Service) jobs() []lifecycle.Job {
 			lifecycle.WhileFull(rowPage, s.prune("device logins", 0, s.oauth.PruneLogins)),
 			lifecycle.WhileFull(rowPage, s.prune("channel invites", pruneGrace, s.channels.PruneInvites)),
 			lifecycle.WhileFull(rowPage, s.sweep("agent turns", agents.Retention, s.agents.Prune)),
-			lifecycle.WhileFull(rowPage, s.moderation.ExpireBans),
+			lifecycle.WhileFull(rowPage, s.expireBans),
 		)},
 		{Name: "commit-log", Local: true, Interval: 5 * time.Second, Step: lifecycle.Sequence(
 			lifecycle.WhileFull(rowPage, s.trimLog),
@@ -167,6 +167,12 @@ func (s *Service) expireEvents(ctx context.Context, now clock.Time, limit int) (
 	deleted, err := s.store.SweepExpired(ctx, now, limit)
 	s.metrics.expired.Add(ctx, int64(deleted))
 	return deleted, err
+}
+
+func (s *Service) expireBans(ctx context.Context, limit int) (int, error) {
+	communities, err := s.moderation.ExpireBans(ctx, limit)
+	clock.LogSweep(ctx, s.log, slog.LevelInfo, "communities' expired bans", communities)
+	return communities, err
 }
 
 func (s *Service) applyRetention(ctx context.Context) (more bool, err error) {

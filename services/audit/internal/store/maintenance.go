@@ -170,16 +170,17 @@ func (s *Store) Prune(ctx context.Context, l *Log, cutoff clock.Time) (dropped i
 	return dropped, nil
 }
 
-// ExpireKeys forgets the idempotency keys that are older than KeyRetention.
-func (s *Store) ExpireKeys(ctx context.Context) error {
+// ExpireKeys forgets the idempotency keys that are older than KeyRetention, and returns their number.
+func (s *Store) ExpireKeys(ctx context.Context) (expired int, err error) {
 	for {
 		tag, err := sqlExpireKeys(KeyRetention).Exec(ctx, s.DB)
 		if err != nil {
-			return fmt.Errorf("expire idempotency keys: %w", err)
+			return expired, fmt.Errorf("expire idempotency keys: %w", err)
 		}
 		if tag.RowsAffected() == 0 {
-			return nil
+			return expired, nil
 		}
+		expired += int(tag.RowsAffected())
 	}
 }
 

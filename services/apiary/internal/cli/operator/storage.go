@@ -61,6 +61,8 @@ type storage struct {
 	// keys holds the secret keys by name. The caller must compare them with the database.
 	keys         map[string]string
 	allowDamaged bool
+	// onConnect, if set, is called before the settings are compared with the database.
+	onConnect func(*backup.Relay)
 }
 
 // givenKeys returns the keys that flags or variables have set, by name.
@@ -157,7 +159,14 @@ func (s *storage) with(ctx context.Context, env command.Env, create bool, do fun
 			return err
 		}
 		defer db.Close()
+		relay := &backup.Relay{
+			DB: db, Objects: objects, AllowDamaged: s.allowDamaged,
+			Warnf: func(format string, args ...any) { env.Notef("warning: "+format, args...) },
+		}
 		version, err := postgres.SchemaVersion(ctx, db)
+		if err == nil && version >= schema.Version() && s.onConnect != nil {
+			s.onConnect(relay)
+		}
 		if err == nil && version == 0 && create {
 			err = postgres.Migrate(ctx, url)
 		}
@@ -167,10 +176,7 @@ func (s *storage) with(ctx context.Context, env command.Env, create bool, do fun
 		if err != nil {
 			return err
 		}
-		return do(&backup.Relay{
-			DB: db, Objects: objects, AllowDamaged: s.allowDamaged,
-			Warnf: func(format string, args ...any) { env.Notef("warning: "+format, args...) },
-		})
+		return do(relay)
 	}
 	if s.url != "" {
 		return connect(s.url)

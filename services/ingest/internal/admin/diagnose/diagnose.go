@@ -84,7 +84,7 @@ SELECT DISTINCT false,
     format('the latest backup is from before the rotation of the %s, so a restore would bring back the old one', name),
     'Run "apiary backup".'
 FROM ingest.key_rotations
-WHERE retired_at > (
+WHERE retired_at <= now() AND retired_at > (
     SELECT snapshot_at FROM ingest.backup_state WHERE id = 1 AND snapshot_at > now() - interval '36 hours')`,
 	stmt.Scans("relay_keys", "escrow_secrets", "signing_keys"), stmt.WallClock("only reports"))
 
