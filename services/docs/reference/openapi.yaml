@@ -69,6 +69,18 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/ResourceMetadata'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/account:
+    delete:
+      operationId: DeleteAccount
+      tags: [personal_data]
+      summary: Is ErasePerson for the caller
+      description: 'It requires a signature, or a session from a sign-in in the last ten minutes. It refuses an owner, and everyone if the setting forbid_vanishing is on. Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/agents:
     get:
       operationId: ListAgents
@@ -2081,6 +2093,22 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/OAuthGrant'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /operator/clock/confirm:
+    post:
+      operationId: ConfirmClock
+      tags: [clock]
+      summary: Makes the database's clock the time by which the relay deletes old data
+      description: 'Call it after the relay was off for long. It fails with status 400 if that clock does not show the given date in any time zone. Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/ClockConfirmation'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /operator/communities:
     get:
       operationId: ListOwnedCommunities
@@ -2198,7 +2226,7 @@ paths:
       operationId: ApplyDeclaration
       tags: [declaration]
       summary: Makes communities match a declaration, and creates those that are missing
-      description: 'A declared setting cannot be changed in any other way. The declaration replaces the relay''s previous declaration: a setting that is no longer declared keeps its value, and can be changed again. Applying the same declaration twice changes nothing. Caller: operator. Maximum body: 1024 KiB.'
+      description: 'A declared setting cannot be changed in any other way. The declaration replaces the relay''s previous declaration: a setting that is no longer declared keeps its value, and can be changed again. Applying the same declaration twice changes nothing. An invalid declaration is an error. A conflict with stored data is not: the result reports it. Caller: operator. Maximum body: 1024 KiB.'
       security: [{nip98: []}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/Declaration'}}}
@@ -2223,6 +2251,106 @@ paths:
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Deletion'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/erasure:
+    get:
+      operationId: GetErasure
+      tags: [personal_data]
+      summary: Counts what an erasure would delete or has yet to delete
+      description: 'It changes nothing. Caller: operator.'
+      security: [{nip98: []}]
+      parameters:
+        - {name: host, in: query, schema: {type: string}}
+        - name: pubkey
+          in: query
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Erasure'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: ErasePerson
+      tags: [personal_data]
+      summary: Offboards a person and hides their events and files at once
+      description: 'The services then delete the person''s data in the background. Repeating the operation does no harm. Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/PersonRef'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/export/account:
+    get:
+      operationId: ExportAccount
+      tags: [personal_data]
+      summary: Returns a person's keys and account
+      description: 'Pass each key to ExportEvents and ExportFiles. Caller: operator.'
+      security: [{nip98: []}]
+      parameters:
+        - {name: host, in: query, schema: {type: string}}
+        - name: pubkey
+          in: query
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/AccountExport'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/export/events:
+    get:
+      operationId: ExportEvents
+      tags: [personal_data]
+      summary: Returns a page of a key's events, oldest first, with the messages that the relay signed for the key's assistants and API tokens
+      description: 'It omits reposts that contain the reposted event (NIP-18). Caller: operator.'
+      security: [{nip98: []}]
+      parameters:
+        - {name: host, in: query, schema: {type: string}}
+        - name: pubkey
+          in: query
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+        - name: after
+          in: query
+          description: after is the previous page's Next.
+          schema: {type: integer}
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/EventExportPage'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/export/files:
+    get:
+      operationId: ExportFiles
+      tags: [personal_data]
+      summary: Returns up to 4 MiB of one of a key's uploads
+      description: 'The newest upload comes first. Caller: operator.'
+      security: [{nip98: []}]
+      parameters:
+        - name: community_id
+          in: query
+          description: community_id comes from AccountExport.
+          schema: {type: string}
+        - name: pubkey
+          in: query
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+        - name: after
+          in: query
+          description: after is the hash of the previous file.
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+        - name: offset
+          in: query
+          description: offset is the number of bytes that the caller already has of the file.
+          schema: {type: integer}
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/FileExportChunk'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /operator/communities/hold:
@@ -2421,6 +2549,22 @@ paths:
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Released'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/rename:
+    post:
+      operationId: RenameCommunity
+      tags: [operator]
+      summary: Changes a community's primary hostname, and keeps the previous one as an alias
+      description: 'Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/RenameRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Renamed'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /operator/communities/retention:
@@ -3010,6 +3154,18 @@ components:
         - `closed` admits only members.
         - `open` admits any authenticated key.
         - `public` is like open, and also serves public data to anonymous clients.
+    AccountExport:
+      properties:
+        community_id: {type: string}
+        keys:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: keys starts with the person's current key.
+        account:
+          description: account has the membership, company account, channels, groups, credentials, agents and notification settings. It has no secrets. It is meant for people to read, so its fields can change.
+      type: object
+      required: [community_id, keys, account]
+      description: AccountExport is the first part of a person's export.
     Activity:
       properties: {active: {type: boolean}}
       type: object
@@ -3158,7 +3314,10 @@ components:
         host: {type: string}
         status:
           type: string
-          description: status is created, updated, unchanged or undeclared. It is moved or deleted for a community that was skipped, because it is no longer here.
+          description: status is created, renamed, updated, unchanged, conflict or undeclared. It is moved or deleted for a community that was skipped, because it is no longer here.
+        conflict:
+          type: string
+          description: conflict says why the community could not be made to match. The rest of its entry has been applied.
       type: object
       required: [host, status]
       description: AppliedCommunity says what a declaration has done to one community.
@@ -3362,6 +3521,12 @@ components:
       type: object
       required: [status, community_id, host, role]
       description: Claimed is the result of a claim.
+    ClockConfirmation:
+      properties:
+        date: {type: string, description: 'date is today''s date, such as 2027-01-31.'}
+      type: object
+      required: [date]
+      description: ClockConfirmation is the operator's statement of the date.
     Code:
       type: string
       enum:
@@ -3716,7 +3881,7 @@ components:
       properties:
         host:
           type: string
-          description: host is the primary hostname. aliases are added, and never removed.
+          description: host is the primary hostname. aliases are added, and never removed. An existing community is renamed if host is one of its aliases, or if host is free and its primary hostname is among aliases.
         aliases: {items: {type: string}, type: array}
         name: {type: string}
         description: {type: string}
@@ -3894,6 +4059,32 @@ components:
       properties: {}
       type: object
       description: Empty is the input of an operation that has none, and the response {}.
+    Erasure:
+      properties:
+        keys:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: keys starts with the person's current key.
+        name:
+          type: string
+          description: name is the name that the community shows for the person, if any.
+        role:
+          type: string
+          description: role is empty if the person is not a member.
+        events:
+          type: integer
+          description: events counts the stored events that the keys have signed, up to 100,000.
+        files:
+          type: integer
+          description: files counts the keys' uploads, including the files that stay because someone else has uploaded them too.
+        file_bytes: {type: integer}
+        pending:
+          items: {type: string}
+          type: array
+          description: pending names the services that have not finished an erasure of the person. It is empty if no erasure is in progress.
+      type: object
+      required: [keys, name, role, events, files, file_bytes, pending]
+      description: Erasure describes the stored data of a person.
     Error:
       properties:
         code: {$ref: '#/components/schemas/Code'}
@@ -3931,6 +4122,13 @@ components:
       type: object
       required: [id, pubkey, created_at, kind, tags, content, sig]
       description: Event is the form of a signed event (NIP-01). Go programs decode one with package wire.
+    EventExportPage:
+      properties:
+        events: {items: true, type: array}
+        next: {type: integer, description: next is 0 after the last page.}
+      type: object
+      required: [events, next]
+      description: EventExportPage holds about 2 MiB of events at most. A page before the last can be empty.
     Expired:
       properties:
         events: {type: integer}
@@ -3939,6 +4137,19 @@ components:
       type: object
       required: [events, files, file_bytes]
       description: Expired counts what a retention policy deletes.
+    ExportedFile:
+      properties:
+        sha256: {type: string, pattern: '^[0-9a-f]{64}$'}
+        extension:
+          type: string
+          description: extension suits the file's type, and has no dot.
+        size:
+          type: integer
+          description: size is in bytes, and uploaded_at in Unix seconds.
+        uploaded_at: {type: integer}
+      type: object
+      required: [sha256, extension, size, uploaded_at]
+      description: ExportedFile describes an upload.
     FileDiff:
       properties:
         path: {type: string}
@@ -3969,6 +4180,18 @@ components:
       type: object
       required: [path, title]
       description: FileDiff is the change to one file.
+    FileExportChunk:
+      properties:
+        file:
+          $ref: '#/components/schemas/ExportedFile'
+          description: file is absent after the last file.
+        data:
+          type: string
+          contentEncoding: base64
+          description: data starts at the query's offset, and is in base64.
+      type: object
+      required: [data]
+      description: FileExportChunk is a part of a file.
     Fragment:
       properties: {text: {type: string}, match: {type: boolean}}
       type: object
@@ -4742,6 +4965,14 @@ components:
       type: object
       required: [id, pubkey, name, email, escrowed, active, access_until, renews]
       description: Person is an account that has signed in.
+    PersonRef:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+      type: object
+      required: [pubkey]
+      description: PersonRef selects a person in a community.
     PolicyAcceptance:
       properties:
         code: {type: string, description: code is the invite's code.}
@@ -5004,7 +5235,7 @@ components:
           description: commit is the branch's new commit, in hex.
         accepted:
           type: boolean
-          description: accepted is false before the push is sent. It is true in a second request, if the host has accepted the push.
+          description: accepted is false before the push is sent. It is true in a second request, if the host has accepted the push. That request must repeat the other fields, and may arrive after the turn.
       type: object
       required: [repository, branch, commit]
       description: RemotePush describes a push to a Git host, as the harness has read it.
@@ -5029,6 +5260,25 @@ components:
       type: object
       required: [removed]
       description: Removal is the result of removing a member.
+    RenameRequest:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        new_host:
+          type: string
+          description: new_host must be normalized. It is either free or one of the community's aliases.
+      type: object
+      required: [new_host]
+      description: RenameRequest names a community and its next primary hostname.
+    Renamed:
+      properties:
+        host: {type: string}
+        status:
+          type: string
+          description: status is renamed, or unchanged if the hostname was already the primary one.
+      type: object
+      required: [host, status]
+      description: Renamed is the result of changing a community's primary hostname.
     Report:
       properties:
         id:
@@ -5739,9 +5989,13 @@ components:
           type: string
           pattern: ^[0-9a-f]{64}$
           description: asker is the person who wrote the first prompt, before any handoffs between agents. If a workflow wrote that prompt, asker is the workflow's owner.
+        person:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: 'person is the key by which limits count: the owner of asker if asker is an agent, and otherwise asker.'
         shared:
           type: boolean
-          description: shared is true if others than its owner may prompt the agent. One asker must then not get all of its slots.
+          description: shared is true if others than its owner may prompt the agent. One person must then not get all of its slots.
         template:
           type: string
           description: template is the text that a workflow's owner wrote, if the prompt is from a workflow.
@@ -5761,6 +6015,9 @@ components:
         attempt:
           type: integer
           description: attempt counts from 1. An earlier attempt may have done part of the work.
+        worked_seconds:
+          type: integer
+          description: worked_seconds is the highest TurnRenewal.WorkedSeconds of the earlier attempts.
         continues:
           type: boolean
           description: continues is true if the agent has worked in this conversation before.
@@ -5848,6 +6105,9 @@ components:
         tokens:
           type: integer
           description: tokens is the number of the model's tokens that the turn has used so far.
+        worked_seconds:
+          type: integer
+          description: worked_seconds is the time for which all attempts have worked on the prompt, apart from waits.
       type: object
       required: [tokens]
       description: TurnRenewal reports a turn's progress.

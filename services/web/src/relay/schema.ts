@@ -88,6 +88,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/account": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Is ErasePerson for the caller
+         * @description It requires a signature, or a session from a sign-in in the last ten minutes. It refuses an owner, and everyone if the setting forbid_vanishing is on. Caller: member.
+         */
+        delete: operations["DeleteAccount"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/agents": {
         parameters: {
             query?: never;
@@ -2304,6 +2324,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/operator/clock/confirm": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Makes the database's clock the time by which the relay deletes old data
+         * @description Call it after the relay was off for long. It fails with status 400 if that clock does not show the given date in any time zone. Caller: operator. Maximum body: 128 KiB.
+         */
+        post: operations["ConfirmClock"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/operator/communities": {
         parameters: {
             query?: never;
@@ -2422,7 +2462,7 @@ export interface paths {
         get?: never;
         /**
          * Makes communities match a declaration, and creates those that are missing
-         * @description A declared setting cannot be changed in any other way. The declaration replaces the relay's previous declaration: a setting that is no longer declared keeps its value, and can be changed again. Applying the same declaration twice changes nothing. Caller: operator. Maximum body: 1024 KiB.
+         * @description A declared setting cannot be changed in any other way. The declaration replaces the relay's previous declaration: a setting that is no longer declared keeps its value, and can be changed again. Applying the same declaration twice changes nothing. An invalid declaration is an error. A conflict with stored data is not: the result reports it. Caller: operator. Maximum body: 1024 KiB.
          */
         put: operations["ApplyDeclaration"];
         post?: never;
@@ -2446,6 +2486,90 @@ export interface paths {
          * @description Repeat it to see the progress. Caller: operator. Maximum body: 128 KiB.
          */
         post: operations["DeleteCommunity"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/operator/communities/erasure": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Counts what an erasure would delete or has yet to delete
+         * @description It changes nothing. Caller: operator.
+         */
+        get: operations["GetErasure"];
+        put?: never;
+        /**
+         * Offboards a person and hides their events and files at once
+         * @description The services then delete the person's data in the background. Repeating the operation does no harm. Caller: operator. Maximum body: 128 KiB.
+         */
+        post: operations["ErasePerson"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/operator/communities/export/account": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns a person's keys and account
+         * @description Pass each key to ExportEvents and ExportFiles. Caller: operator.
+         */
+        get: operations["ExportAccount"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/operator/communities/export/events": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns a page of a key's events, oldest first, with the messages that the relay signed for the key's assistants and API tokens
+         * @description It omits reposts that contain the reposted event (NIP-18). Caller: operator.
+         */
+        get: operations["ExportEvents"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/operator/communities/export/files": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns up to 4 MiB of one of a key's uploads
+         * @description The newest upload comes first. Caller: operator.
+         */
+        get: operations["ExportFiles"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -2638,6 +2762,26 @@ export interface paths {
          * @description Caller: operator. Maximum body: 128 KiB.
          */
         post: operations["ReleaseHost"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/operator/communities/rename": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Changes a community's primary hostname, and keeps the previous one as an alias
+         * @description Caller: operator. Maximum body: 128 KiB.
+         */
+        post: operations["RenameCommunity"];
         delete?: never;
         options?: never;
         head?: never;
@@ -3277,6 +3421,14 @@ export interface components {
          * @enum {string}
          */
         Access: "closed" | "open" | "public";
+        /** @description AccountExport is the first part of a person's export. */
+        AccountExport: {
+            community_id: string;
+            /** @description keys starts with the person's current key. */
+            keys: string[];
+            /** @description account has the membership, company account, channels, groups, credentials, agents and notification settings. It has no secrets. It is meant for people to read, so its fields can change. */
+            account: unknown;
+        };
         /** @description Activity reports whether the user is using the app. An app that is in use must repeat the report every minute, and alert the user itself. */
         Activity: {
             active: boolean;
@@ -3368,8 +3520,10 @@ export interface components {
         /** @description AppliedCommunity says what a declaration has done to one community. */
         AppliedCommunity: {
             host: string;
-            /** @description status is created, updated, unchanged or undeclared. It is moved or deleted for a community that was skipped, because it is no longer here. */
+            /** @description status is created, renamed, updated, unchanged, conflict or undeclared. It is moved or deleted for a community that was skipped, because it is no longer here. */
             status: string;
+            /** @description conflict says why the community could not be made to match. The rest of its entry has been applied. */
+            conflict?: string;
         };
         /** @description AppliedDeclaration lists the declared communities in order, and then the communities that are no longer declared. */
         AppliedDeclaration: {
@@ -3518,6 +3672,11 @@ export interface components {
             community_id: string;
             host: string;
             role: string;
+        };
+        /** @description ClockConfirmation is the operator's statement of the date. */
+        ClockConfirmation: {
+            /** @description date is today's date, such as 2027-01-31. */
+            date: string;
         };
         /**
          * @description Code identifies a kind of error. A released code keeps its meaning and its HTTP status.
@@ -3739,7 +3898,7 @@ export interface components {
         };
         /** @description DeclaredCommunity describes a community. An absent setting is not declared. */
         DeclaredCommunity: {
-            /** @description host is the primary hostname. aliases are added, and never removed. */
+            /** @description host is the primary hostname. aliases are added, and never removed. An existing community is renamed if host is one of its aliases, or if host is free and its primary hostname is among aliases. */
             host: string;
             aliases?: string[];
             name?: string;
@@ -3869,6 +4028,22 @@ export interface components {
         };
         /** @description Empty is the input of an operation that has none, and the response {}. */
         Empty: Record<string, unknown>;
+        /** @description Erasure describes the stored data of a person. */
+        Erasure: {
+            /** @description keys starts with the person's current key. */
+            keys: string[];
+            /** @description name is the name that the community shows for the person, if any. */
+            name: string;
+            /** @description role is empty if the person is not a member. */
+            role: string;
+            /** @description events counts the stored events that the keys have signed, up to 100,000. */
+            events: number;
+            /** @description files counts the keys' uploads, including the files that stay because someone else has uploaded them too. */
+            files: number;
+            file_bytes: number;
+            /** @description pending names the services that have not finished an erasure of the person. It is empty if no erasure is in progress. */
+            pending: string[];
+        };
         /** @description Error is the body of every error response, except those that SCIM and Git define. */
         Error: {
             code: components["schemas"]["Code"];
@@ -3899,11 +4074,26 @@ export interface components {
             content: string;
             sig: string;
         };
+        /** @description EventExportPage holds about 2 MiB of events at most. A page before the last can be empty. */
+        EventExportPage: {
+            events: unknown[];
+            /** @description next is 0 after the last page. */
+            next: number;
+        };
         /** @description Expired counts what a retention policy deletes. */
         Expired: {
             events: number;
             files: number;
             file_bytes: number;
+        };
+        /** @description ExportedFile describes an upload. */
+        ExportedFile: {
+            sha256: string;
+            /** @description extension suits the file's type, and has no dot. */
+            extension: string;
+            /** @description size is in bytes, and uploaded_at in Unix seconds. */
+            size: number;
+            uploaded_at: number;
         };
         /** @description FileDiff is the change to one file. */
         FileDiff: {
@@ -3925,6 +4115,13 @@ export interface components {
             binary?: boolean;
             /** @description omitted is set instead of patch if the response has no room for it. */
             omitted?: boolean;
+        };
+        /** @description FileExportChunk is a part of a file. */
+        FileExportChunk: {
+            /** @description file is absent after the last file. */
+            file?: components["schemas"]["ExportedFile"];
+            /** @description data starts at the query's offset, and is in base64. */
+            data: string;
         };
         /** @description Fragment is a part of a snippet. */
         Fragment: {
@@ -4470,6 +4667,12 @@ export interface components {
             /** @description renews is true if the relay has a refresh token with which to extend the lease. */
             renews: boolean;
         };
+        /** @description PersonRef selects a person in a community. */
+        PersonRef: {
+            community_id?: string;
+            host?: string;
+            pubkey: string;
+        };
         /** @description PolicyAcceptance is a user's consent to a version of the join policy. */
         PolicyAcceptance: {
             /** @description code is the invite's code. */
@@ -4644,7 +4847,7 @@ export interface components {
             branch: string;
             /** @description commit is the branch's new commit, in hex. */
             commit: string;
-            /** @description accepted is false before the push is sent. It is true in a second request, if the host has accepted the push. */
+            /** @description accepted is false before the push is sent. It is true in a second request, if the host has accepted the push. That request must repeat the other fields, and may arrive after the turn. */
             accepted?: boolean;
         };
         /** @description RemoteUse describes a turn's use of a repository on a Git host. */
@@ -4660,6 +4863,19 @@ export interface components {
             removed: boolean;
             /** @description admitted_by is the owner through whom an agent still has access. */
             admitted_by?: string;
+        };
+        /** @description RenameRequest names a community and its next primary hostname. */
+        RenameRequest: {
+            community_id?: string;
+            host?: string;
+            /** @description new_host must be normalized. It is either free or one of the community's aliases. */
+            new_host: string;
+        };
+        /** @description Renamed is the result of changing a community's primary hostname. */
+        Renamed: {
+            host: string;
+            /** @description status is renamed, or unchanged if the hostname was already the primary one. */
+            status: string;
         };
         /** @description Report is a NIP-56 report and its resolution. */
         Report: {
@@ -5144,7 +5360,9 @@ export interface components {
             prompt: string;
             /** @description asker is the person who wrote the first prompt, before any handoffs between agents. If a workflow wrote that prompt, asker is the workflow's owner. */
             asker: string;
-            /** @description shared is true if others than its owner may prompt the agent. One asker must then not get all of its slots. */
+            /** @description person is the key by which limits count: the owner of asker if asker is an agent, and otherwise asker. */
+            person?: string;
+            /** @description shared is true if others than its owner may prompt the agent. One person must then not get all of its slots. */
             shared?: boolean;
             /** @description template is the text that a workflow's owner wrote, if the prompt is from a workflow. */
             template?: string;
@@ -5158,6 +5376,8 @@ export interface components {
             instructions?: string;
             /** @description attempt counts from 1. An earlier attempt may have done part of the work. */
             attempt: number;
+            /** @description worked_seconds is the highest TurnRenewal.WorkedSeconds of the earlier attempts. */
+            worked_seconds?: number;
             /** @description continues is true if the agent has worked in this conversation before. */
             continues?: boolean;
             /** @description corrects is true if the prompt interrupted the conversation's previous turn. */
@@ -5212,6 +5432,8 @@ export interface components {
             text?: string;
             /** @description tokens is the number of the model's tokens that the turn has used so far. */
             tokens: number;
+            /** @description worked_seconds is the time for which all attempts have worked on the prompt, apart from waits. */
+            worked_seconds?: number;
         };
         /** @description TurnRepository is a Git repository that a turn can clone. */
         TurnRepository: {
@@ -5384,6 +5606,7 @@ export interface components {
     pathItems: never;
 }
 export type Access = components['schemas']['Access'];
+export type AccountExport = components['schemas']['AccountExport'];
 export type Activity = components['schemas']['Activity'];
 export type Agent = components['schemas']['Agent'];
 export type AgentHost = components['schemas']['AgentHost'];
@@ -5409,6 +5632,7 @@ export type Channel = components['schemas']['Channel'];
 export type ChannelPage = components['schemas']['ChannelPage'];
 export type Claim = components['schemas']['Claim'];
 export type Claimed = components['schemas']['Claimed'];
+export type ClockConfirmation = components['schemas']['ClockConfirmation'];
 export type Code = components['schemas']['Code'];
 export type Commit = components['schemas']['Commit'];
 export type CommitPage = components['schemas']['CommitPage'];
@@ -5438,10 +5662,14 @@ export type Email = components['schemas']['Email'];
 export type EmailRequest = components['schemas']['EmailRequest'];
 export type EmailVerification = components['schemas']['EmailVerification'];
 export type Empty = components['schemas']['Empty'];
+export type Erasure = components['schemas']['Erasure'];
 export type Error = components['schemas']['Error'];
 export type Event = components['schemas']['Event'];
+export type EventExportPage = components['schemas']['EventExportPage'];
 export type Expired = components['schemas']['Expired'];
+export type ExportedFile = components['schemas']['ExportedFile'];
 export type FileDiff = components['schemas']['FileDiff'];
+export type FileExportChunk = components['schemas']['FileExportChunk'];
 export type Fragment = components['schemas']['Fragment'];
 export type Group = components['schemas']['Group'];
 export type GroupDetails = components['schemas']['GroupDetails'];
@@ -5499,6 +5727,7 @@ export type OwnerInvite = components['schemas']['OwnerInvite'];
 export type PendingTransfer = components['schemas']['PendingTransfer'];
 export type People = components['schemas']['People'];
 export type Person = components['schemas']['Person'];
+export type PersonRef = components['schemas']['PersonRef'];
 export type PolicyAcceptance = components['schemas']['PolicyAcceptance'];
 export type PolicyReceipt = components['schemas']['PolicyReceipt'];
 export type PostedMessage = components['schemas']['PostedMessage'];
@@ -5522,6 +5751,8 @@ export type Released = components['schemas']['Released'];
 export type RemotePush = components['schemas']['RemotePush'];
 export type RemoteUse = components['schemas']['RemoteUse'];
 export type Removal = components['schemas']['Removal'];
+export type RenameRequest = components['schemas']['RenameRequest'];
+export type Renamed = components['schemas']['Renamed'];
 export type Report = components['schemas']['Report'];
 export type Repository = components['schemas']['Repository'];
 export type ResourceMetadata = components['schemas']['ResourceMetadata'];
@@ -5694,6 +5925,27 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ResourceMetadata"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    DeleteAccount: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
                 };
             };
             default: components["responses"]["Error"];
@@ -8781,6 +9033,31 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
+    ConfirmClock: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ClockConfirmation"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
     ListOwnedCommunities: {
         parameters: {
             query?: {
@@ -8998,6 +9275,134 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Deletion"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    GetErasure: {
+        parameters: {
+            query?: {
+                host?: string;
+                pubkey?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Erasure"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ErasePerson: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PersonRef"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ExportAccount: {
+        parameters: {
+            query?: {
+                host?: string;
+                pubkey?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AccountExport"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ExportEvents: {
+        parameters: {
+            query?: {
+                host?: string;
+                pubkey?: string;
+                /** @description after is the previous page's Next. */
+                after?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EventExportPage"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ExportFiles: {
+        parameters: {
+            query?: {
+                /** @description community_id comes from AccountExport. */
+                community_id?: string;
+                pubkey?: string;
+                /** @description after is the hash of the previous file. */
+                after?: string;
+                /** @description offset is the number of bytes that the caller already has of the file. */
+                offset?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FileExportChunk"];
                 };
             };
             default: components["responses"]["Error"];
@@ -9300,6 +9705,31 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Released"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    RenameCommunity: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RenameRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Renamed"];
                 };
             };
             default: components["responses"]["Error"];
