@@ -36,6 +36,9 @@ export default defineConfig({
     target,
     emptyOutDir: true,
     assetsInlineLimit: 0,
+    // WebKit remembers a failed preload even across reloads (bug 270357), and Vite never retries a stylesheet.
+    modulePreload: false,
+    cssCodeSplit: false,
     chunkSizeWarningLimit: 880, // about 290 KB gzipped; a test limits the first screen to 300 KB
     rolldownOptions: { checks: { moduleLevelDirective: false, pluginTimings: false } }, // "use client" is for servers
     license: { fileName: "assets/licenses.txt" },

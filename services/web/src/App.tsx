@@ -1,4 +1,3 @@
-import { lazy } from "react";
 import { useRoute } from "wouter";
 import { FinishingSignIn } from "./account/CompanySignIn";
 import { IfInviteWorks, Join } from "./account/Join";
@@ -6,12 +5,13 @@ import { SignIn } from "./account/SignIn";
 import { PairingPage } from "./pairing";
 import { useSession } from "./relay/session";
 import { type Community, useCommunity } from "./state/community";
+import { lazy } from "./ui/lazy";
 import { Async } from "./ui/states";
 import { Workspace } from "./workspace/Workspace";
 
 const ApproveAssistant = lazy(() => import("./account/ApproveAssistant"));
 const ApproveDevice = lazy(() => import("./account/ApproveDevice"));
-const Operator = lazy(() => import("./operator/Operator"));
+const Operator = lazy(() => import("./operator/Operator"), { preload: false });
 
 /** signingIn is set if the user has just returned from their company's provider. */
 export function App({ signingIn }: { signingIn?: Promise<void> }) {

@@ -15,10 +15,11 @@ import { dropStrayPush } from "./notifications/push";
 import { startWorker } from "./notifications/worker";
 import { isTransient } from "./relay/http";
 import { backoffMs } from "./relay/retry";
-import { restoreSession } from "./relay/session";
+import { me, restoreSession } from "./relay/session";
+import { preconnect } from "./relay/socket";
+import { Boundary } from "./ui/Boundary";
 import { Dialogs } from "./ui/Dialogs";
 import { ignoreComposingKeys } from "./ui/keys";
-import { Boundary } from "./ui/states";
 import { cssVariables, styleNonce, theme } from "./ui/theme";
 import { supportTranslation } from "./ui/translation";
 
@@ -34,6 +35,7 @@ supportTranslation();
 ignoreComposingKeys();
 restoreSession();
 const signingIn = resumeSignIn();
+if (me() && !signingIn) preconnect();
 signingIn?.catch(() => {}); // App shows the error, but may render only after the rejection
 startWorker();
 dropStrayPush().catch(console.warn);
@@ -47,12 +49,12 @@ createRoot(document.getElementById("root") as HTMLElement).render(
   >
     <SWRConfig value={requests}>
       <Router hook={useHashLocation}>
-        <Dialogs>
-          <Notifications position="top-center" />
-          <Boundary>
+        <Boundary>
+          <Dialogs>
+            <Notifications position="top-center" />
             <App signingIn={signingIn} />
-          </Boundary>
-        </Dialogs>
+          </Dialogs>
+        </Boundary>
       </Router>
     </SWRConfig>
   </MantineProvider>,

@@ -13,7 +13,7 @@ import {
   UserPen,
   UserX,
 } from "lucide-react";
-import { lazy, type PropsWithChildren } from "react";
+import type { PropsWithChildren } from "react";
 import { Link } from "wouter";
 import { openNotificationSettings } from "../notifications";
 import { forgetDevice } from "../notifications/push";
@@ -21,7 +21,7 @@ import { openPairing } from "../pairing";
 import { signOut, useSession } from "../relay/session";
 import { openDialog, openForm, showError } from "../ui/actions";
 import { useCloseDrawer } from "../ui/layout";
-import { Boundary } from "../ui/states";
+import { lazy } from "../ui/lazy";
 import { openKeyBackup } from "./BackupReminder";
 import { startSignIn, useSignInInfo } from "./company";
 import { KeyBackup } from "./KeyBackup";
@@ -37,13 +37,7 @@ const openDeleteAccount = () =>
     </Boundary>,
   );
 
-const openStatus = () =>
-  openDialog(
-    "Set a status",
-    <Boundary>
-      <StatusForm />
-    </Boundary>,
-  );
+const openStatus = () => openDialog("Set a status", <StatusForm />);
 
 export function confirmSignOut() {
   const { credentials, escrowed } = useSession.getState();

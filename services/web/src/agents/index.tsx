@@ -2,10 +2,12 @@
 
 import { UnstyledButton } from "@mantine/core";
 import { ChevronDown, ChevronRight } from "lucide-react";
-import { lazy, Suspense, useState } from "react";
+import { useState } from "react";
 import { type Event, tagsNamed } from "../relay/events";
 import { useTurns } from "../state/turns";
+import { Boundary } from "../ui/Boundary";
 import { plural } from "../ui/format";
+import { lazy } from "../ui/lazy";
 import { Status } from "../ui/states";
 import type { WorkProps } from "./Work";
 
@@ -15,9 +17,9 @@ const Record = lazy(() => import("./Record"));
 /** Shows agents' unfinished turns. */
 export function AgentWork(props: WorkProps) {
   return useTurns(props.thread).map((turn) => (
-    <Suspense key={turn.agent + turn.prompt}>
+    <Boundary key={turn.agent + turn.prompt} inline>
       <Work turn={turn} {...props} />
-    </Suspense>
+    </Boundary>
   ));
 }
 
@@ -36,7 +38,11 @@ export function ReplySteps({ reply }: { reply: Event }) {
         {Number(calls) > 0 ? plural(Number(calls), "step") : "Plan"}
         {state === "failed" && <Status tone="bad">Did not finish</Status>}
       </UnstyledButton>
-      <Suspense>{open && <Record reply={reply} />}</Suspense>
+      {open && (
+        <Boundary inline>
+          <Record reply={reply} />
+        </Boundary>
+      )}
     </>
   );
 }

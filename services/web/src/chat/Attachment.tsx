@@ -6,6 +6,7 @@ import { thumbnailOf, useBlob, useImage } from "../relay/blobs";
 import { isTransient } from "../relay/http";
 import { type Attachment, isPlayable, isRasterImage, nameOf, saveFile } from "../relay/media";
 import { IconButton, showError } from "../ui/actions";
+import { Boundary } from "../ui/Boundary";
 import { formatBytes } from "../ui/format";
 import { ImageViewer } from "./ImageViewer";
 import { isPatch, isText, TextFile } from "./TextFile";
@@ -75,7 +76,11 @@ export function AttachmentView({ file, siblings }: { file: Attachment; siblings:
         title: "Image viewer",
         fullScreen: true,
         radius: 0,
-        children: <ImageViewer images={images} start={images.indexOf(file)} />,
+        children: (
+          <Boundary>
+            <ImageViewer images={images} start={images.indexOf(file)} />
+          </Boundary>
+        ),
       });
     return (
       <UnstyledButton
@@ -89,7 +94,16 @@ export function AttachmentView({ file, siblings }: { file: Attachment; siblings:
     );
   }
   if (isText(file)) {
-    const view = () => modals.open({ title: name, size: "xl", children: <TextFile file={file} /> });
+    const view = () =>
+      modals.open({
+        title: name,
+        size: "xl",
+        children: (
+          <Boundary>
+            <TextFile file={file} />
+          </Boundary>
+        ),
+      });
     return (
       <FileCard
         file={file}

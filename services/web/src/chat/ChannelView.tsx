@@ -10,6 +10,7 @@ import { type Channel, channelPath, useChannel, useChannelLoading } from "../sta
 import { watch } from "../state/messages";
 import { setFollowing, useFollows } from "../state/unread";
 import { IconButton, quietButton } from "../ui/actions";
+import { Boundary } from "../ui/Boundary";
 import { Header } from "../ui/layout";
 import { Empty, Loading } from "../ui/states";
 import { ChannelHeader } from "./ChannelHeader";
@@ -50,10 +51,16 @@ export function ChannelView({ id, thread, message }: ChannelViewProps) {
   return (
     <div className="channel">
       <section className="pane" aria-label="Channel">
-        <ChannelHeader channel={channel} />
-        <MessageList channel={channel} target={thread ? undefined : message} />
+        <Boundary inline>
+          <ChannelHeader channel={channel} />
+        </Boundary>
+        <Boundary>
+          <MessageList channel={channel} target={thread ? undefined : message} />
+        </Boundary>
         {channel.type === "direct" && !thread && <AgentWork channel={id} />}
-        <Composer channel={channel} />
+        <Boundary inline>
+          <Composer channel={channel} />
+        </Boundary>
       </section>
       {thread && <Thread key={thread} channel={channel} thread={thread} message={message} />}
     </div>
@@ -75,9 +82,13 @@ function Thread({ channel, thread, message }: { channel: Channel; thread: string
         {hasReplies && <FollowButton channel={channel.id} thread={thread} />}
         <IconButton icon={X} label="Close thread" onClick={() => navigate(channelPath(channel.id))} />
       </header>
-      <MessageList channel={channel} thread={thread} target={message} onReplies={setHasReplies} />
+      <Boundary>
+        <MessageList channel={channel} thread={thread} target={message} onReplies={setHasReplies} />
+      </Boundary>
       <AgentWork channel={channel.id} thread={thread} />
-      <Composer channel={channel} thread={thread} />
+      <Boundary inline>
+        <Composer channel={channel} thread={thread} />
+      </Boundary>
     </section>
   );
 }

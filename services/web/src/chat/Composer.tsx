@@ -6,7 +6,6 @@ import { Kind, threadRoot } from "../relay/events";
 import { imetaTag } from "../relay/media";
 import { isOnline, publish } from "../relay/socket";
 import { type Channel, channelPath, ensureJoined } from "../state/channels";
-import { loadEmojiTags } from "../state/customEmoji";
 import { typingTimeoutMs, useFeed } from "../state/messages";
 import { sendMessage } from "../state/outbox";
 import { useProfiles } from "../state/people";
@@ -55,37 +54,30 @@ export function Composer({ channel, thread }: ComposerProps) {
   const content = withAttachmentLinks(withTitle(draft.title, draft.text), draft.files);
   const canSend = content !== "" || uploads.busy;
 
-  const send = async () => {
+  const send = () => {
     wait(uploads.busy);
     if (!canSend || uploads.busy) return;
     if (isPost && !draft.title.trim()) return showError("Give your post a title.");
     if (content.length > maxTextLength) return showError("This message is too long. Attach it as a file.");
+    const tags = [
+      ...threadTags,
+      ...(broadcast ? [["broadcast", "1"]] : []),
+      ...draft.files.map(imetaTag),
+      chatSyntaxTag,
+    ];
+    ensureJoined(channel).catch(console.warn); // most open channels also accept non-members' messages
+    try {
+      sendMessage({ channel: channel.id, kind, content, tags }, mentions.finish());
+    } catch (error) {
+      return showError(error); // the draft stays
+    }
     update(() => emptyDraft);
     setBroadcast(false);
     typingSentAt.current = 0;
-    ensureJoined(channel).catch(console.warn); // most open channels also accept non-members' messages
-    try {
-      const tags = [
-        ...threadTags,
-        ...(broadcast ? [["broadcast", "1"]] : []),
-        ...(await Promise.all([mentions.loadTags(), loadEmojiTags(content)])).flat(),
-        ...draft.files.map(imetaTag),
-        chatSyntaxTag,
-      ];
-      await sendMessage(channel.id, content, tags, kind);
-    } catch (error) {
-      update(({ text, title, files, picked }) => ({
-        text: draft.text + text,
-        title: title || draft.title,
-        files: [...draft.files, ...files],
-        picked: [...draft.picked, ...picked],
-      }));
-      showError(error);
-    }
   };
 
   useEffect(() => {
-    if (sendAfterUploads.current && !uploads.busy) void send();
+    if (sendAfterUploads.current && !uploads.busy) send();
   });
 
   const announceTyping = () => {

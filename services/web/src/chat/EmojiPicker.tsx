@@ -1,5 +1,5 @@
-import { lazy, Suspense } from "react";
-import { Loading } from "../ui/states";
+import { Boundary } from "../ui/Boundary";
+import { lazy } from "../ui/lazy";
 import type { PickerProps } from "./emoji";
 
 const EmojiGrid = lazy(() => import("./EmojiGrid"));
@@ -8,9 +8,9 @@ const EmojiGrid = lazy(() => import("./EmojiGrid"));
 export function EmojiPicker(props: PickerProps) {
   return (
     <div className="emoji-picker">
-      <Suspense fallback={<Loading />}>
+      <Boundary>
         <EmojiGrid {...props} />
-      </Suspense>
+      </Boundary>
     </div>
   );
 }

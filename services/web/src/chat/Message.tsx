@@ -23,10 +23,9 @@ import { useOwner } from "../state/agents";
 import { type Channel, channelPath } from "../state/channels";
 import { namesMyGroup, useGroups } from "../state/groups";
 import { useAnnotations } from "../state/messages";
-import { discard, resend, useOutbox } from "../state/outbox";
+import { type Delivery, useDelivery } from "../state/outbox";
 import { usePeople, useProfile } from "../state/people";
 import { useTurns } from "../state/turns";
-import { ActionButton } from "../ui/actions";
 import { StatusMark } from "../ui/emoji";
 import { describeError, formatDateTime, formatRecent, formatTime, plural } from "../ui/format";
 import { AgentBadge, AssistantBadge, Avatar, Name, OriginBadges } from "../ui/people";
@@ -87,7 +86,7 @@ function useHasThreadLink(channel: Channel, id: string): boolean {
 
 export const Message = memo(function Message({ event, channel, inThread, follows }: MessageProps) {
   const annotations = useAnnotations(channel.id, event.id);
-  const unsent = useOutbox(({ events }) => events.some(({ id }) => id === event.id));
+  const unsent = useDelivery(event.id);
   const fromRelay = usePeople(({ relayKey }) => relayKey === authorOf(event));
   const edit = annotations.findLast(({ kind }) => kind === Kind.MessageEdit);
   const reactions = annotations.filter(({ kind }) => kind === Kind.Reaction);
@@ -144,7 +143,7 @@ export const Message = memo(function Message({ event, channel, inThread, follows
           replies
         )}
         {!inThread && channel.type !== "direct" && <AgentWork channel={channel.id} thread={event.id} brief />}
-        {unsent && <DeliveryState event={event} />}
+        {unsent && <DeliveryState {...unsent} />}
       </div>
       {hasActions && (
         <MessageToolbar message={event} reactions={reactions} channel={channel} inThread={inThread} />
@@ -264,18 +263,18 @@ function ThreadLink({ root, annotations }: { root: Event; annotations: Event[] }
   );
 }
 
-function DeliveryState({ event }: { event: Event }) {
-  const error = useOutbox(({ errors }) => errors[event.id]);
-  if (!error) return <span className="sending">Sending…</span>;
+function DeliveryState({ error, held, stalled, retry, skipLookup, discard }: Delivery) {
+  if (held && !error) return <span className="sending">Waiting for the unsent message above…</span>;
+  if (!error && !stalled) return <span className="sending">Sending…</span>;
   return (
     <Group gap="xs" mt={4} role="alert">
-      <Text size="xs" data-tone="bad">
-        Not sent. {describeError(error)}
+      <Text size="xs" data-tone={error ? "bad" : "warn"}>
+        {error ? `Not sent. ${describeError(error)}` : "Waiting to look up the names in this message…"}
       </Text>
-      <ActionButton size="compact-xs" action={() => resend(event)}>
-        Retry
-      </ActionButton>
-      <Button size="compact-xs" variant="default" onClick={() => discard(event)}>
+      <Button size="compact-xs" variant="default" onClick={error ? retry : skipLookup}>
+        {error ? "Retry" : "Send without them"}
+      </Button>
+      <Button size="compact-xs" variant="default" onClick={discard}>
         Discard
       </Button>
     </Group>

@@ -30,6 +30,7 @@ import { draftFor } from "../state/saved";
 import { scopeOf } from "../state/timeline";
 import { markUnread } from "../state/unread";
 import { CopyField, IconButton, openDialog, openForm, showSuccess } from "../ui/actions";
+import { Boundary } from "../ui/Boundary";
 import { humanize } from "../ui/format";
 import { Name } from "../ui/people";
 import { withoutAttachmentLinks } from "./Attachment";
@@ -189,7 +190,11 @@ export function openMessageSheet(props: ActionsProps) {
     classNames: { inner: "sheet" },
     transitionProps: { transition: "slide-up" },
     returnFocus: false, // Edit moves the focus
-    children: <Sheet {...props} />,
+    children: (
+      <Boundary>
+        <Sheet {...props} />
+      </Boundary>
+    ),
   });
 }
 

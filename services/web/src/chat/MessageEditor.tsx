@@ -9,15 +9,18 @@ import type { Channel } from "../state/channels";
 import { emojiIn, emojiTag, loadEmojiTags } from "../state/customEmoji";
 import { showError } from "../ui/actions";
 import { findReferences } from "../ui/markup";
+import { postponeReloadWhile } from "../ui/reload";
 import { withAttachmentLinks, withoutAttachmentLinks } from "./Attachment";
 import { syntaxOf, taggedPeople, useTagged } from "./RichText";
 import { maxTextLength, TextEditor } from "./TextEditor";
 import { type Draft, emptyDraft, type UpdateDraft } from "./useDraft";
-import { useMentions } from "./useMentions";
+import { loadMentionTags, useMentions } from "./useMentions";
 import { focusComposer } from "./useRowFocus";
 
 /** The changes to each message that is being edited. They outlast a row that scrolls out of view. */
 const useEdits = create<Record<string, Partial<Draft> | undefined>>(() => ({}));
+
+postponeReloadWhile(() => Object.values(useEdits.getState()).some(Boolean));
 
 /** The editor that takes the focus when it appears. One that scrolls back into view must not. */
 let focusKey: string | undefined;
@@ -88,23 +91,29 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
       tag[0] === "p" && edit && taggedPeople(edit).includes(tag[1] ?? "")
         ? ["mention", ...tag.slice(1)]
         : tag;
-    setBusy(true);
+    const known = mentions.finish();
     // An emoji keeps its image, even if it has since been removed.
     const kept = emojiIn(current).filter(({ code }) => content.includes(code));
-    const added = (await loadEmojiTags(content)).filter(([, name]) => !kept.some((old) => old.name === name));
-    const tags = [
-      ["h", channel.id],
-      ["e", message.id],
-      ...(await mentions.loadTags()).filter(isNew).map(repeated),
-      ...kept.map(emojiTag),
-      ...added,
-      ...tagsNamed(message, "syntax"),
-      ...tagsNamed(message, "imeta"),
-    ];
-    await publish(Kind.MessageEdit, tags, content, Math.max(now(), current.created_at + 1)).then(
-      close,
-      showError,
-    );
+    setBusy(true);
+    try {
+      const [mentioned, emoji] = await Promise.all([
+        known.pending ? loadMentionTags(known.pending) : known.tags,
+        loadEmojiTags(content),
+      ]);
+      const tags = [
+        ["h", channel.id],
+        ["e", message.id],
+        ...mentioned.filter(isNew).map(repeated),
+        ...kept.map(emojiTag),
+        ...emoji.filter(([, name]) => !kept.some((old) => old.name === name)),
+        ...tagsNamed(message, "syntax"),
+        ...tagsNamed(message, "imeta"),
+      ];
+      await publish(Kind.MessageEdit, tags, content, Math.max(now(), current.created_at + 1));
+      close();
+    } catch (error) {
+      showError(error);
+    }
     setBusy(false);
   };
 

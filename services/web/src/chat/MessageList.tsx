@@ -12,6 +12,7 @@ import { Reading } from "../state/reading";
 import { isKeyNotice } from "../state/retired";
 import { isNotice, isPlaceholder } from "../state/timeline";
 import { isHeld, markSeen, release, unreadIn, useUnreadScopes } from "../state/unread";
+import { Boundary } from "../ui/Boundary";
 import { formatDay } from "../ui/format";
 import { Async, Empty, Loading } from "../ui/states";
 import { KeyNotice } from "./KeyNotice";
@@ -178,7 +179,7 @@ function Rows({
         isNew={row.id === divider}
       />
       <div data-row={row.id} aria-current={row.id === target || undefined}>
-        {renderContent(row, follows)}
+        <Boundary inline>{renderContent(row, follows)}</Boundary>
       </div>
       {index === rows.length - 1 && hasNewer && <Loading />}
     </div>

@@ -1,5 +1,6 @@
 import type { Gemoji } from "gemoji";
 import useSWRImmutable from "swr/immutable";
+import { loadEmojiData } from "../state/customEmoji";
 
 export interface PickerProps {
   /** Omits the community's custom emoji. */
@@ -10,7 +11,7 @@ export interface PickerProps {
 
 /** Loads the emoji and their GitHub short codes, unless enabled is false. */
 export const useEmoji = (enabled = true) =>
-  useSWRImmutable(enabled && "emoji", async () => (await import("./emojiData")).gemoji);
+  useSWRImmutable(enabled && "emoji", async () => (await loadEmojiData()).gemoji);
 
 export const emojiNamed = (all: Gemoji[] | undefined, name: string) =>
   all?.find(({ names }) => names.includes(name))?.emoji;

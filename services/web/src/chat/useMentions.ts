@@ -1,12 +1,13 @@
 import { useEffect, useState } from "react";
+import { withTimeout } from "../relay/retry";
 import { me } from "../relay/session";
 import { type Channel, visibleChannels } from "../state/channels";
 import { groupBy } from "../state/groupBy";
-import { groupTag, refreshGroups, useGroups } from "../state/groups";
-import { type Reader, readLeading, type Source, useReader } from "../state/lists";
+import { groupTag, loadGroups, refreshGroups, type UserGroup, useGroups } from "../state/groups";
+import { createReader, type Reader, readLeading, type Source, useReader } from "../state/lists";
 import { membersOf } from "../state/members";
 import { keySuffix, nameKey, qualifiedName } from "../state/namesakes";
-import { everybody, type Profile, profileOf, useProfiles } from "../state/people";
+import { confirmNames, everybody, isNamed, type Profile, profileOf, useProfiles } from "../state/people";
 import { joinsSign } from "../state/words";
 import { findReferences, longestFirst, type Reference, type Syntax } from "../ui/markup";
 import type { Target } from "./completion";
@@ -15,8 +16,8 @@ import type { Draft } from "./useDraft";
 /** The values of a mention tag, which notifies the whole channel. */
 export const groups = ["channel", "here"];
 
-/** How long a message waits for the names in it before it is sent without them. */
-const lookupTimeoutMs = 5000;
+/** It exceeds the time for which a list waits for its profiles. */
+const lookupTimeoutMs = 10_000;
 /** The number of names in one message that are searched for, if they are not in the first page. */
 const maxSearches = 20;
 
@@ -53,13 +54,26 @@ const afterHashSign = new RegExp(String.raw`[#＃](?<!${joinsSign}.)(?![\s#＃])
 const fragments = (text: string, pattern: RegExp) =>
   [...new Set([...text.matchAll(pattern)].map((match) => match[1] ?? ""))].slice(-maxSearches);
 
+/** Returns the texts after @ and after #. */
+function fragmentsOf(text: string) {
+  return { names: fragments(text, afterAtSign), links: fragments(text, afterHashSign) };
+}
+
+/** A text with all that its mentions depend on, besides the directory. It can be stored as JSON. */
+export interface MentionText extends Pick<Draft, "text" | "picked"> {
+  channel: string;
+  isDirect: boolean;
+  syntax: Syntax;
+}
+
 /** Finds at least the people and channels that the texts after @ and # can refer to. */
-async function lookUpNames(read: Reader, channel: Channel, names: string[], links: string[]) {
+async function lookUpNames(read: Reader, { channel, text }: MentionText) {
+  const { names, links } = fragmentsOf(text);
   const find = async <T>(source: Source<T>, texts: string[]) =>
     (await Promise.all(texts.map((text) => readLeading(read, source, text)))).flat();
   const [users, members, channels] = await Promise.all([
     find(everybody, names),
-    find(membersOf(channel.id), names),
+    find(membersOf(channel), names),
     find(visibleChannels, links),
   ]);
   return {
@@ -87,33 +101,60 @@ function outsidersOf(references: Reference[], names?: Names): string[] {
 }
 
 /**
- * Resolves the mentions and channel links in a draft. Text that was picked from the suggestions keeps
- * its key. Text that was typed counts only if it is the whole name of exactly one person.
+ * Resolves the mentions and channel links in a text. Text that was picked from the suggestions keeps its key.
+ * Text that was typed counts only if it is the whole name of exactly one person.
  */
+function resolve(
+  { text, picked, isDirect, syntax }: MentionText,
+  userGroups: UserGroup[],
+  people: Profile[],
+  { members = new Set(), channels = [] }: Partial<Names> = {},
+) {
+  const targets: Target[] = [
+    ...(isDirect ? [] : groups.map((name) => ({ name, group: name, source: `@${name}` }))),
+    ...userGroups.map(({ handle, name }) => ({ name: handle, handle, source: `@${handle}`, hint: name })),
+    ...peopleTargets(people, [...groups, ...userGroups.map(({ handle }) => handle)], members),
+    ...channels
+      .filter(({ archived }) => !archived)
+      .map(({ id, name }) => ({ name, channel: id, source: `#${name}` })),
+  ];
+  const references = [...picked.toSorted(longestFirst), ...targets.toSorted(longestFirst)];
+  return { targets, found: findReferences(text, references, syntax) };
+}
+
+const tagsOf = (references: Reference[]) => [
+  ...new Map(references.flatMap(tagOf).map((tag) => [tag.join(), tag])).values(),
+];
+
+/** Like resolve, after asking the relay. It fails instead of missing a name. */
+function loadReferences(input: MentionText, read = createReader()) {
+  const load = async () => {
+    const [names] = await Promise.all([
+      lookUpNames(read, input),
+      useGroups.getState().loaded || loadGroups(),
+    ]);
+    await confirmNames(names.people);
+    const { found } = resolve(input, useGroups.getState().groups, names.people.map(profileOf), names);
+    return { found, names };
+  };
+  return withTimeout(load(), lookupTimeoutMs, "The names in this message could not be looked up.");
+}
+
+/** Returns the tags for the mentions and channel links in a text. It fails instead of missing a name. */
+export const loadMentionTags = async (input: MentionText) => tagsOf((await loadReferences(input)).found);
+
+/** Resolves the mentions and channel links in a draft while it is being written. */
 export function useMentions(channel: Channel, { text, picked }: Draft, syntax: Syntax) {
-  const names = fragments(text, afterAtSign);
-  const links = fragments(text, afterHashSign);
+  const input = { text, picked, channel: channel.id, isDirect: channel.type === "direct", syntax };
+  const { names, links } = fragmentsOf(text);
   const hasAtSign = names.length > 0;
-  const lookUp = (read: Reader) => lookUpNames(read, channel, names, links);
   const key = names.length + links.length > 0 && JSON.stringify([channel.id, names, links]);
-  const { data: known, read } = useReader(key, lookUp);
-  const userGroups = useGroups((state) => state.groups);
+  const { data: known, isCurrent, read } = useReader(key, (read) => lookUpNames(read, input));
+  const { groups: userGroups, loaded: hasGroups } = useGroups();
   useEffect(() => {
     if (hasAtSign) refreshGroups();
   }, [hasAtSign]);
-  const resolve = (people: Profile[], { members = new Set(), channels = [] }: Partial<Names> = {}) => {
-    const targets: Target[] = [
-      ...(channel.type === "direct" ? [] : groups.map((name) => ({ name, group: name, source: `@${name}` }))),
-      ...userGroups.map(({ handle, name }) => ({ name: handle, handle, source: `@${handle}`, hint: name })),
-      ...peopleTargets(people, [...groups, ...userGroups.map(({ handle }) => handle)], members),
-      ...channels
-        .filter(({ archived }) => !archived)
-        .map(({ id, name }) => ({ name, channel: id, source: `#${name}` })),
-    ];
-    const references = [...picked.toSorted(longestFirst), ...targets.toSorted(longestFirst)];
-    return { targets, found: findReferences(text, references, syntax) };
-  };
-  const { targets, found } = resolve(useProfiles(known?.people ?? []), known);
+  const { targets, found } = resolve(input, userGroups, useProfiles(known?.people ?? []), known);
   const warnings = found
     .filter((reference) => !isBound(reference))
     .map(
@@ -123,18 +164,22 @@ export function useMentions(channel: Channel, { text, picked }: Draft, syntax: S
   const [missed, setMissed] = useState<string[]>([]);
   const outsiders = text ? outsidersOf(found, known) : missed;
   const onAdded = (pubkey: string) => setMissed((keys) => keys.filter((key) => key !== pubkey));
+  const isComplete = !key || (isCurrent && hasGroups && known?.people.every(isNamed));
 
-  /** Returns the tags of the message. Pasted text can be sent before its names have been looked up. */
-  const loadTags = async () => {
-    const timeout = () => new Promise<undefined>((done) => setTimeout(done, lookupTimeoutMs));
-    const latest = key ? await Promise.race([lookUp(read).catch(() => undefined), timeout()]) : undefined;
-    const result = latest ?? known;
-    const references = resolve(result?.people.map(profileOf) ?? [], result).found;
-    setMissed(outsidersOf(references, result));
-    const tags = references.flatMap(tagOf);
-    return [...new Map(tags.map((tag) => [tag.join(), tag])).values()];
+  /**
+   * Returns the tags that are known as the text is sent. Pasted text can be sent before its names have been
+   * looked up. pending is then set, for loadMentionTags.
+   */
+  const finish = () => {
+    setMissed(outsidersOf(found, known));
+    if (!isComplete)
+      loadReferences(input, read).then(
+        ({ found, names }) => setMissed(outsidersOf(found, names)),
+        console.warn,
+      );
+    return { tags: tagsOf(found), pending: isComplete ? undefined : input };
   };
-  return { targets, warnings, outsiders, onAdded, loadTags, found: found.filter(isBound) };
+  return { targets, warnings, outsiders, onAdded, finish, found: found.filter(isBound) };
 }
 
 export type Mentions = ReturnType<typeof useMentions>;

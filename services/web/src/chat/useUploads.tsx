@@ -6,6 +6,7 @@ import { thumbnailOf, useImage } from "../relay/blobs";
 import { type Attachment, upload } from "../relay/media";
 import { IconButton, showError, showWarning } from "../ui/actions";
 import { describeError } from "../ui/format";
+import { postponeReloadWhile } from "../ui/reload";
 import type { Draft, UpdateDraft } from "./useDraft";
 
 const paneSelector = "section:has(.composer)";
@@ -23,6 +24,8 @@ interface Transfer {
 /** The unfinished uploads. They continue while the user is in another channel. */
 const useTransfers = create<Transfer[]>(() => []);
 let lastId = 0;
+
+postponeReloadWhile(() => useTransfers.getState().length > 0);
 
 const changeTransfers = (change: (all: Transfer[]) => Transfer[]) => useTransfers.setState(change, true);
 

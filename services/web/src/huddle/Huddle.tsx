@@ -6,8 +6,9 @@ import { Link } from "wouter";
 import { type Channel, channelPath, useChannel, useChannelName } from "../state/channels";
 import { useMyRole, useProfiles } from "../state/people";
 import { IconButton } from "../ui/actions";
+import { Boundary } from "../ui/Boundary";
 import { Avatar, Name } from "../ui/people";
-import { join, leave, setMuted, useCall } from "./call";
+import { join, leave, setMuted, showControls, useCall } from "./call";
 import { useHuddle } from "./lifecycle";
 import { Ring } from "./Ring";
 
@@ -39,23 +40,51 @@ export function HuddleButton({ channel }: { channel: Channel }) {
   );
 }
 
+/** Only the buttons are outside the boundaries, so that no other failure can remove them. */
 export function HuddleBar() {
   const channel = useCall((call) => call.channel);
+  const muted = useCall((call) => call.muted);
+  useEffect(showControls, []);
   return (
     <>
-      <Ring />
-      {channel && <Bar channel={channel} />}
+      <Boundary fallback={null}>
+        <Ring />
+      </Boundary>
+      {channel && (
+        <section className="huddle" aria-label="Huddle">
+          <Boundary fallback={<p className="huddle-people">You are in a huddle.</p>}>
+            <Room channel={channel} />
+          </Boundary>
+          <Button
+            size="xs"
+            variant="default"
+            leftSection={muted ? <MicOff /> : <Mic />}
+            onClick={() => setMuted(!muted)}
+          >
+            {muted ? "Unmute" : "Mute"}
+          </Button>
+          <Button
+            size="xs"
+            color="red.9"
+            leftSection={<PhoneOff />}
+            aria-label="Leave huddle"
+            onClick={leave}
+          >
+            Leave
+          </Button>
+        </section>
+      )}
     </>
   );
 }
 
-function Bar({ channel }: { channel: string }) {
-  const { participants, speaking, muted } = useCall();
+function Room({ channel }: { channel: string }) {
+  const { participants, speaking } = useCall();
   const parent = useChannel(channel);
   const name = useChannelName(parent);
   const isDirect = parent?.type === "direct";
   return (
-    <section className="huddle" aria-label="Huddle">
+    <>
       <Link className="huddle-channel" href={channelPath(channel)}>
         <Headphones />
         <bdi>{isDirect ? `Call with ${name}` : name}</bdi>
@@ -74,17 +103,6 @@ function Bar({ channel }: { channel: string }) {
           ))}
         </ul>
       )}
-      <Button
-        size="xs"
-        variant="default"
-        leftSection={muted ? <MicOff /> : <Mic />}
-        onClick={() => setMuted(!muted)}
-      >
-        {muted ? "Unmute" : "Mute"}
-      </Button>
-      <Button size="xs" color="red.9" leftSection={<PhoneOff />} aria-label="Leave huddle" onClick={leave}>
-        Leave
-      </Button>
-    </section>
+    </>
   );
 }

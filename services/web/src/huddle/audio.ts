@@ -1,7 +1,10 @@
 // The microphone and the speakers, on the browser's Opus codec (WebCodecs).
 
+import { workerScript } from "../relay/scripts";
 import { isIos } from "../ui/device";
 import captureUrl from "./capture.js?url";
+
+workerScript(captureUrl);
 
 const sampleRate = 48_000;
 const format = { codec: "opus", sampleRate, numberOfChannels: 1 };

@@ -3,6 +3,7 @@
 import { create } from "zustand";
 import { me } from "../relay/session";
 import { showError } from "../ui/actions";
+import { postponeReloadWhile } from "../ui/reload";
 import { type Audio, isSpeech, openAudio } from "./audio";
 import { endHuddle, startHuddle } from "./lifecycle";
 import { openSocket, type Peer } from "./socket";
@@ -34,6 +35,9 @@ interface Resources {
 }
 
 let current: Resources | undefined;
+let hasControls = false;
+
+postponeReloadWhile(() => current !== undefined);
 
 function setSpeaking(pubkey: string, speaking: boolean) {
   if (Boolean(useCall.getState().speaking[pubkey]) === speaking) return;
@@ -73,10 +77,23 @@ export function leave() {
 }
 
 /**
+ * Records that Mute and Leave are on screen, and returns a function to call when they no longer are. That
+ * function leaves the huddle, because the microphone must never be open without them.
+ */
+export function showControls() {
+  hasControls = true;
+  return () => {
+    hasControls = false;
+    leave();
+  };
+}
+
+/**
  * Joins a channel's huddle, and leaves any other. findHuddle returns the huddle's ID, or undefined to start
  * one. It is called after the microphone prompt, during which someone else may have started.
  */
 export async function join(channel: string, findHuddle: () => string | undefined) {
+  if (!hasControls) return showError("The huddle's controls could not be shown. Reload the page.");
   leave();
   const call: Resources = { peers: [], silenceTimers: new Map() };
   current = call;

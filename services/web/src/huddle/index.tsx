@@ -1,15 +1,19 @@
 // The only part of huddles that is in the first download.
 
-import { lazy, type PropsWithChildren, Suspense } from "react";
+import type { PropsWithChildren } from "react";
+import { script } from "../relay/scripts";
 import type { Channel } from "../state/channels";
 import { useCommunity } from "../state/community";
+import { Boundary } from "../ui/Boundary";
+import { lazyComponent } from "../ui/lazy";
 
-const Button = lazy(async () => ({ default: (await import("./Huddle")).HuddleButton }));
-const Bar = lazy(async () => ({ default: (await import("./Huddle")).HuddleBar }));
+const load = script(() => import("./Huddle"), "HuddleBar");
+const Button = lazyComponent(async () => (await load()).HuddleButton);
+const Bar = lazyComponent(async () => (await load()).HuddleBar);
 
 function IfEnabled({ children }: PropsWithChildren) {
   const enabled = useCommunity().data?.supported_extensions?.includes("huddle-audio");
-  return enabled ? <Suspense>{children}</Suspense> : null;
+  return enabled ? <Boundary fallback={null}>{children}</Boundary> : null;
 }
 
 /** Starts or joins the huddle of a channel. */

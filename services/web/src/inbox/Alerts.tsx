@@ -19,6 +19,7 @@ import type { Arrival } from "../state/readState";
 import { useDueCount } from "../state/saved";
 import { total, unreadIn } from "../state/unread";
 import { setAttention } from "../ui/attention";
+import { Boundary } from "../ui/Boundary";
 import { formatCount } from "../ui/format";
 import { previewOf } from "./preview";
 import { chime } from "./sound";
@@ -124,5 +125,9 @@ export function Alerts() {
     const timer = setTimeout(() => setAttention(attention).catch(console.warn), titleDelayMs);
     return () => clearTimeout(timer);
   }, [attention]);
-  return usePending().alerts.map((alert) => <Alert key={alert.arrival.id} {...alert} />);
+  return usePending().alerts.map((alert) => (
+    <Boundary key={alert.arrival.id} fallback={null}>
+      <Alert {...alert} />
+    </Boundary>
+  ));
 }

@@ -1,21 +1,14 @@
-import { lazy } from "react";
 import { onArrival, onOnline } from "../relay/socket";
 import { onMutesChange, syncLevels } from "../state/mute";
 import { useAccount } from "../state/notifications";
 import { openDialog } from "../ui/actions";
-import { Boundary } from "../ui/states";
+import { lazy } from "../ui/lazy";
 import { reportActivity } from "./activity";
 import { checkPush } from "./push";
 
 const Preferences = lazy(() => import("./Preferences"));
 
-export const openNotificationSettings = () =>
-  openDialog(
-    "Notifications",
-    <Boundary>
-      <Preferences />
-    </Boundary>,
-  );
+export const openNotificationSettings = () => openDialog("Notifications", <Preferences />);
 
 const refreshMs = 10_000;
 let refreshedAt = 0;

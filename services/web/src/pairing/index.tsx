@@ -1,19 +1,13 @@
-import { lazy } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { openDialog } from "../ui/actions";
 import { Welcome } from "../ui/layout";
-import { Boundary } from "../ui/states";
+import { lazy } from "../ui/lazy";
 
 const Pairing = lazy(() => import("./Pairing"));
 
 /** Opens the dialog that sends a hex key to another device or, without one, signs in with its key. */
 export const openPairing = (secretKey?: string) =>
-  openDialog(
-    secretKey ? "Pair a device" : "Sign in with another device",
-    <Boundary>
-      <Pairing secretKey={secretKey} />
-    </Boundary>,
-  );
+  openDialog(secretKey ? "Pair a device" : "Sign in with another device", <Pairing secretKey={secretKey} />);
 
 /** The page of a pairing link. Only a signed-out browser opens it, so a link can never ask for a key. */
 export function PairingPage() {

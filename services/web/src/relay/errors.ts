@@ -17,4 +17,7 @@ export class RelayError extends Error {
   }
 }
 
+/** A refusal that resending the same event will not change. */
+export class Rejection extends RelayError {}
+
 export const codeOf = (error: unknown) => (error instanceof RelayError ? error.code : undefined);

@@ -3,6 +3,7 @@
 
 import { RelayError } from "./errors";
 import { isTransient } from "./http";
+import { systemClock } from "./timers";
 
 const firstDelayMs = 500;
 const maxDelayMs = 15_000;
@@ -20,20 +21,29 @@ export function backoffMs(failures: number, error?: unknown): number {
   return Math.max(limit * jitter, hintMs(error) + firstDelayMs * jitter);
 }
 
-export const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
+export const sleep = (ms: number, clock = systemClock) =>
+  new Promise<void>((resolve) => clock.after(ms, resolve));
 
-/** Calls attempt until it succeeds. It throws the last error if that is permanent, or if signal aborts. */
-export async function retry<T>(attempt: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+/** Calls attempt until it succeeds. It throws the last error if that is permanent. */
+export async function retry<T>(attempt: () => Promise<T>, clock = systemClock): Promise<T> {
   for (let failures = 1; ; failures++) {
     try {
       return await attempt();
     } catch (error) {
       if (!isTransient(error)) throw error;
-      await sleep(backoffMs(failures, error));
-      if (signal?.aborted) throw error;
+      await sleep(backoffMs(failures, error), clock);
     }
   }
 }
 
 /** Like retry, for work that nobody waits for. */
-export const keepTrying = (attempt: () => Promise<unknown>) => void retry(attempt).catch(console.warn);
+export const keepTrying = (attempt: () => Promise<unknown>, clock = systemClock) =>
+  void retry(attempt, clock).catch(console.warn);
+
+/** Fails with a message if work takes longer than timeoutMs. */
+export function withTimeout<T>(work: Promise<T>, timeoutMs: number, message: string): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const cancel = systemClock.after(timeoutMs, () => reject(new Error(message)));
+    work.then(resolve, reject).finally(cancel);
+  });
+}

@@ -10,6 +10,7 @@ import { bytesToHex, hexToBytes } from "nostr-tools/utils";
 import { create } from "zustand";
 import { persist } from "zustand/middleware";
 import { type Event, isHex32, Kind, now, parseObject } from "./events";
+import { script } from "./scripts";
 import { call, withSession } from "./transport";
 
 interface Signer {
@@ -60,6 +61,9 @@ export const useSession = create(persist<Session>(() => ({}), { name: "session",
 /** Returns the user's public key. It is constant once set, because signing out reloads the page. */
 export const me = () => useSession.getState().pubkey ?? "";
 
+const loadNip44 = script(() => import("nostr-tools/nip44"), "getConversationKey");
+const loadNip46 = script(() => import("nostr-tools/nip46"), "BunkerSigner", { preload: false });
+
 let signer: Promise<Signer> | undefined;
 
 async function openSigner(credentials: Credentials, firstUse = false): Promise<Signer> {
@@ -76,7 +80,7 @@ async function openSigner(credentials: Credentials, firstUse = false): Promise<S
       nip44: localCipher(secret),
     };
   }
-  const { BunkerSigner, parseBunkerInput } = await import("nostr-tools/nip46");
+  const { BunkerSigner, parseBunkerInput } = await loadNip46();
   const pointer = await parseBunkerInput(credentials.url);
   if (!pointer) throw new Error("The bunker URL is not valid.");
   const remote = BunkerSigner.fromBunker(secret, pointer, {
@@ -110,7 +114,7 @@ function relaySigner(secret: string): Signer {
 
 function localCipher(secret: Uint8Array): Cipher {
   const apply = (method: keyof Cipher) => async (pubkey: string, data: string) => {
-    const nip44 = await import("nostr-tools/nip44");
+    const nip44 = await loadNip44();
     return nip44[method](data, nip44.getConversationKey(secret, pubkey));
   };
   return { encrypt: apply("encrypt"), decrypt: apply("decrypt") };

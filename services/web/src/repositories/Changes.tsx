@@ -1,12 +1,14 @@
 import { Anchor, Button, Group, Stack, Text } from "@mantine/core";
 import { GitCompareArrows } from "lucide-react";
-import { lazy, Suspense, useState } from "react";
+import { useState } from "react";
 import { Link } from "wouter";
 import { api, useApi } from "../relay/http";
 import type { Commit, Diff, FileDiff } from "../relay/schema";
 import { ActionButton } from "../ui/actions";
+import { Boundary } from "../ui/Boundary";
 import { describeError, plural } from "../ui/format";
 import { Heading } from "../ui/layout";
+import { lazy } from "../ui/lazy";
 import { Async, Empty, Loading, Status } from "../ui/states";
 import { Byline, CommitLink, CommitList, subjectOf } from "./Commits";
 import { LineCounts } from "./LineCounts";
@@ -65,11 +67,11 @@ export function Changes({ at, base, head, mergeable }: ChangesProps) {
               {plural(diff.files.length, "changed file")}
             </Heading>
           )}
-          <Suspense fallback={<Loading />}>
+          <Boundary>
             {diff.files.map((file) => (
               <FileChange key={`${diff.base} ${diff.head.id} ${file.path}`} at={at} diff={diff} file={file} />
             ))}
-          </Suspense>
+          </Boundary>
           {diff.more_files && (
             <Text data-tone="warn">More files changed. Clone the repository to see them.</Text>
           )}

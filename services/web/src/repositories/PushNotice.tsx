@@ -1,9 +1,11 @@
-import { lazy, type PropsWithChildren, Suspense } from "react";
+import type { PropsWithChildren } from "react";
 import { Link } from "wouter";
 import { isAgentPush } from "../chat/rows";
 import { type Event, tagsNamed, tagValue } from "../relay/events";
 import { groupBy } from "../state/groupBy";
+import { Boundary } from "../ui/Boundary";
 import { plural } from "../ui/format";
+import { lazy } from "../ui/lazy";
 import { Name } from "../ui/people";
 import { Series } from "../ui/Series";
 import { type Repo, repoPath, viewPath } from "./paths";
@@ -105,10 +107,10 @@ export function PushNotice({ event }: { event: Event }) {
   );
   if (!isAgentPush(event) || !updates[0]) return sentence;
   return (
-    <Suspense fallback={sentence}>
+    <Boundary fallback={sentence}>
       <ChangeCard at={at} branch={updates[0].name} commit={updates[0].after}>
         {sentence}
       </ChangeCard>
-    </Suspense>
+    </Boundary>
   );
 }

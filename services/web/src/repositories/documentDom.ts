@@ -2,6 +2,7 @@
 
 import DOMPurify from "dompurify";
 import Slugger from "github-slugger";
+import { loadEmojiData } from "../state/customEmoji";
 import { allowedTags, decorateCodeBlocks } from "../ui/Markdown";
 import { decode } from "./paths";
 
@@ -94,7 +95,7 @@ function markAlert(quote: HTMLElement) {
 async function replaceEmojiCodes(root: HTMLElement) {
   const codes = /(?<!\w):([\w+-]{1,40}):/g;
   if (root.textContent.search(codes) < 0) return;
-  const { gemoji } = await import("../chat/emojiData");
+  const { gemoji } = await loadEmojiData();
   const byName = new Map(gemoji.flatMap(({ names, emoji }) => names.map((name) => [name, emoji])));
   const walker = document.createTreeWalker(root, NodeFilter.SHOW_TEXT);
   while (walker.nextNode()) {

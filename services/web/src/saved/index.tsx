@@ -5,6 +5,7 @@ import { notifyDevice } from "../inbox/Alerts";
 import { isActive } from "../notifications/activity";
 import { hasPush } from "../notifications/push";
 import { type Event, now } from "../relay/events";
+import { script } from "../relay/scripts";
 import { isSilent, preferences, useAccount } from "../state/notifications";
 import { contentOf, type Draft, noteOf, saveItem } from "../state/saved";
 import { showError, showSuccess } from "../ui/actions";
@@ -59,6 +60,8 @@ export async function saveForLater(draft: Draft) {
   }
 }
 
+const loadDialog = script(() => import("./reminderDialog"), "openReminderDialog");
+
 /** Opens the dialog that sets an item's reminder and note. */
 export const openReminder = (draft: Draft) =>
-  import("./reminderDialog").then(({ openReminderDialog }) => openReminderDialog(draft), showError);
+  loadDialog().then(({ openReminderDialog }) => openReminderDialog(draft), showError);

@@ -1,254 +1,35 @@
-// The channels that the user has joined, and any others that a screen has asked for. The cost of a
-// reload therefore does not depend on the size of the community.
+// Connects the ChannelState to the relay and to React.
 
-import type { Filter } from "nostr-tools/filter";
 import { useEffect, useMemo } from "react";
-import { create } from "zustand";
 import { useShallow } from "zustand/shallow";
-import { type Event, Kind, tagsNamed, tagValue, tagValues } from "../relay/events";
+import { type Event, Kind, now } from "../relay/events";
 import { api } from "../relay/http";
-import { keepTrying } from "../relay/retry";
 import type { Channel as ListedChannel } from "../relay/schema";
 import { me } from "../relay/session";
-import { publish, queryStored, subscribe, subscribeForever, useConnection } from "../relay/socket";
+import { onOnline, publish, queryStored, subscribe, subscribeForever, useConnection } from "../relay/socket";
+import { systemClock } from "../relay/timers";
 import { flagsFilter, receiveFlags } from "./channelFlags";
+import { backingChannelTtl, type Channel, ChannelState, maxNotices, maxPageSize } from "./channelState";
 import { refreshLists, type Source, useList, useReader } from "./lists";
 import { byName, isManager, useMyRole, useProfiles } from "./people";
+import { restoreChannelIds, saveChannelIds } from "./savedChannels";
 
-/** The relay accepts 128 channels in a subscription that also asks for stored events. */
-const maxChannelsPerRequest = 100;
-/** The relay's limit on results per filter. */
-const maxResults = 1000;
-/** The relay's limit on channels per page. */
-const maxPageSize = 500;
+export { backingChannelTtl, type Channel };
 
-/** What only the relay's directory tells about a channel. */
-interface Membership {
-  /** The user's own role. It is undefined unless they have joined. */
-  role?: string;
-  memberCount: number;
-}
+/** How far before the start stored notices are read. It covers the error of the app's time. */
+const noticeMarginSeconds = 30;
 
-export interface Channel extends Membership {
-  id: string;
-  name: string;
-  /** The topic, or else the description. */
-  topic: string;
-  about: string;
-  type: "open" | "private" | "direct";
-  /** The t tag: stream, forum, workflow or dm. */
-  layout: string;
-  archived: boolean;
-  /** Joining needs an invitation. */
-  closed: boolean;
-  /** Only members can post. */
-  restricted: boolean;
-  joined: boolean;
-  /** When the settings last changed, in Unix seconds. */
-  updatedAt: number;
-  /** The other users in a direct conversation. */
-  peers: string[];
-  /** The e and a tags of the pinned events, in display order. */
-  pins: string[][];
-}
+const state = new ChannelState({
+  clock: systemClock,
+  me,
+  list: (query) => api("GET /api/channels", { query }),
+  query: queryStored,
+  subscribe,
+});
 
-interface Store {
-  /** null marks a channel that is missing or hidden. */
-  byId: ReadonlyMap<string, Channel | null>;
-  /** Sorted by name. It is undefined until the first load has finished. */
-  joined?: Channel[];
-  error?: unknown;
-}
+const useStore = state.store;
 
-const useStore = create<Store>(() => ({ byId: new Map() }));
-const metadata = new Map<string, Event>();
-const pinLists = new Map<string, Event>();
-const latestByKind = new Map<number, Map<string, Event>>([
-  [Kind.ChannelMetadata, metadata],
-  [Kind.ChannelPins, pinLists],
-]);
-const stateKinds = [...latestByKind.keys()];
-/** request numbers the response that gave a membership, because responses can overtake each other. */
-const memberships = new Map<string, Membership & { request: number; loadedAt?: number }>();
-let lastRequest = 0;
-const followed = new Set<string>();
-
-const idOf = (event: Event) => tagValue(event, "d");
-
-/** The idle time, in seconds, that marks a private channel as the backing channel of a huddle. */
-export const backingChannelTtl = "3600";
-
-const backsHuddle = (event: Event) =>
-  tagValue(event, "ttl") === backingChannelTtl && tagsNamed(event, "private").length > 0;
-
-function parseChannel(event: Event, { role, memberCount }: Membership): Channel {
-  const id = idOf(event);
-  const has = (name: string) => tagsNamed(event, name).length > 0;
-  const visibility = has("private") ? "private" : "open";
-  return {
-    id,
-    name: tagValue(event, "name") || id,
-    topic: tagValue(event, "topic") || tagValue(event, "about"),
-    about: tagValue(event, "about"),
-    type: has("p") ? "direct" : visibility,
-    layout: tagValue(event, "t"),
-    archived: has("archived"),
-    closed: has("closed"),
-    restricted: has("restricted"),
-    joined: Boolean(role),
-    role,
-    memberCount,
-    updatedAt: event.created_at,
-    peers: tagValues(event, "p").filter((pubkey) => pubkey !== me()),
-    pins: pinLists.get(id)?.tags.filter(([name]) => name === "e" || name === "a") ?? [],
-  };
-}
-
-function listJoined(byId: Store["byId"]): Channel[] {
-  return [...byId.values()]
-    .filter((channel): channel is Channel => Boolean(channel?.joined))
-    .sort((a, b) => byName(a, b) || a.id.localeCompare(b.id));
-}
-
-/** Applies state events. complete lists the channels that are gone unless events describe them. */
-function apply(events: Event[], complete: string[] = []) {
-  const described = new Set(events.filter(({ kind }) => kind === Kind.ChannelMetadata).map(idOf));
-  for (const id of complete.filter((id) => !described.has(id))) {
-    for (const map of latestByKind.values()) map.delete(id);
-  }
-  for (const event of events) {
-    const latest = latestByKind.get(event.kind);
-    if (event.created_at >= (latest?.get(idOf(event))?.created_at ?? 0)) latest?.set(idOf(event), event);
-  }
-  publishChannels([...complete, ...events.map(idOf)], complete);
-}
-
-/** Updates the store. A channel appears once both its metadata and its membership are known. */
-function publishChannels(ids: string[], complete: string[] = []) {
-  const state = useStore.getState();
-  const byId = new Map(state.byId);
-  for (const id of new Set(ids)) {
-    const event = metadata.get(id);
-    const membership = memberships.get(id);
-    if (event ? !membership : !complete.includes(id)) continue;
-    const channel = event && membership && !backsHuddle(event) ? parseChannel(event, membership) : null;
-    if (JSON.stringify(channel) !== JSON.stringify(byId.get(id))) byId.set(id, channel);
-  }
-  useStore.setState({ byId, joined: state.joined && listJoined(byId) });
-}
-
-/** Applies listed channels. The user is in none of the others among asked. */
-function applyMemberships(request: number, listed: ListedChannel[], asked: string[]) {
-  const byId = new Map(listed.map((channel) => [channel.id, channel]));
-  const ids = [...byId.keys(), ...asked];
-  for (const id of ids) {
-    const known = memberships.get(id);
-    if (request <= (known?.request ?? 0)) continue;
-    const { role, member_count = known?.memberCount ?? 0 } = byId.get(id) ?? {};
-    memberships.set(id, { role, memberCount: member_count, request, loadedAt: Date.now() });
-  }
-  publishChannels(ids);
-}
-
-/** Loads the user's role in channels, and their member counts. */
-export async function loadMemberships(ids: string[]) {
-  for (let i = 0; i < ids.length; i += maxChannelsPerRequest) {
-    const id = ids.slice(i, i + maxChannelsPerRequest);
-    const request = ++lastRequest;
-    applyMemberships(request, (await api("GET /api/channels", { query: { id } })).channels, id);
-  }
-}
-
-export const membershipIn = (id: string): Membership | undefined => memberships.get(id);
-
-/** Returns the milliseconds since a membership was loaded. */
-export const membershipAge = (id: string) => Date.now() - (memberships.get(id)?.loadedAt ?? 0);
-
-export function adjustMemberCount(id: string, change: number) {
-  const membership = memberships.get(id);
-  if (membership) membership.memberCount += change;
-  publishChannels([id]);
-}
-
-/** Loads the memberships in all of the user's channels, and returns their IDs. */
-async function loadJoined(): Promise<string[]> {
-  const request = ++lastRequest;
-  const listed: ListedChannel[] = [];
-  let cursor: string | undefined;
-  do {
-    const page = await api("GET /api/channels", { query: { joined: true, limit: maxPageSize, cursor } });
-    listed.push(...page.channels);
-    cursor = page.next;
-  } while (cursor);
-  applyMemberships(request, listed, [...memberships.keys()]);
-  return listed.map(({ id }) => id);
-}
-
-const stateFilters = (ids: string[]): Filter[] =>
-  stateKinds.map((kind) => ({ kinds: [kind], "#d": ids, limit: maxResults }));
-
-async function reload(ids: string[]) {
-  if (ids.length > 0) apply(await queryStored(...stateFilters(ids)), ids);
-}
-
-/** Loads the channels that are not followed yet, and keeps them up to date. */
-async function follow(ids: string[]) {
-  const fresh = [...new Set(ids)].filter((id) => !followed.has(id));
-  const groups = [];
-  while (fresh.length > 0) groups.push(followGroup(fresh.splice(0, maxChannelsPerRequest)));
-  await Promise.all(groups);
-}
-
-function followGroup(ids: string[]): Promise<void> {
-  for (const id of ids) followed.add(id);
-  return new Promise((resolve) => {
-    let stored: Event[] | undefined = [];
-    subscribe({
-      filters: [
-        { kinds: stateKinds, "#h": ids, limit: 0 },
-        { kinds: stateKinds, "#d": ids, limit: maxResults },
-      ],
-      onEvent: (event) => {
-        if (tagValue(event, "h")) return; // a thread summary
-        if (stored) stored.push(event);
-        else apply([event]);
-      },
-      onGap: () => {
-        stored = [];
-      },
-      onStart: () => {
-        apply(stored ?? [], ids);
-        stored = undefined;
-        resolve();
-      },
-      // Losing one channel ends the subscription for all of them.
-      onRevoked: async () => {
-        await reload(ids).catch(console.warn);
-        for (const id of ids) followed.delete(id);
-        const remaining = ids.filter((id) => metadata.has(id));
-        const refusedAgain = stored && remaining.length === ids.length;
-        if (!refusedAgain) void follow(remaining);
-        resolve();
-      },
-    });
-  });
-}
-
-function markLoaded() {
-  useStore.setState(({ byId }) => ({ joined: listJoined(byId), error: undefined }));
-}
-
-/** Reloads all known channels. It also works without the socket. Failures go to useChannels. */
-export async function refreshChannels() {
-  try {
-    const ids = await loadJoined();
-    await reload([...new Set([...ids, ...metadata.keys()])]);
-    void follow(ids);
-    markLoaded();
-  } catch (error) {
-    useStore.setState({ error });
-  }
-}
+export const { adjustMemberCount, loadMemberships, membershipAge, membershipIn } = state;
 
 /** Returns the channels that the user has joined, including conversations and archived channels. */
 export const joinedChannels = () => useStore.getState().joined ?? [];
@@ -260,21 +41,13 @@ export const onChannels = (listener: () => void) => useStore.subscribe(listener)
 export function useChannels() {
   const data = useStore(useShallow(({ joined }) => joined));
   const error = useStore((store) => store.error);
-  return { data, error, mutate: refreshChannels };
-}
-
-const wanted: string[] = [];
-
-function followWanted() {
-  const ids = [...new Set(wanted.splice(0))];
-  void follow(ids);
-  keepTrying(() => loadMemberships(ids.filter((id) => !memberships.has(id))));
+  return { data, error, mutate: state.refresh };
 }
 
 /** Returns any channel that the user can see, after loading it if necessary. */
 export function useChannel(id: string): Channel | undefined {
   useEffect(() => {
-    if (id && !followed.has(id) && wanted.push(id) === 1) setTimeout(followWanted);
+    if (id) state.want(id);
   }, [id]);
   return useStore(({ byId }) => byId.get(id) ?? undefined);
 }
@@ -367,8 +140,7 @@ export const channelPath = (id: string, thread?: string) => `/channels/${id}${th
 export async function changeChannel(kind: number, ...tags: string[][]): Promise<string> {
   const response = await publish(kind, tags);
   const id = response.channel_id ?? tags.find(([name]) => name === "h")?.[1] ?? "";
-  await Promise.all([reload([id]), loadMemberships([id])]);
-  if (metadata.has(id)) void follow([id]);
+  await state.refreshChannel(id);
   refreshLists();
   return id;
 }
@@ -377,33 +149,40 @@ export async function ensureJoined(channel?: Channel) {
   if (channel && !channel.joined) await changeChannel(Kind.JoinRequest, ["h", channel.id]);
 }
 
-function receiveNotice(notice: Event) {
-  const id = tagValue(notice, "h");
-  keepTrying(() => Promise.all([followed.has(id) ? reload([id]) : follow([id]), loadMemberships([id])]));
-}
-
-async function startFollowing() {
-  try {
-    await follow(await loadJoined());
-    markLoaded();
-  } catch (error) {
-    useStore.setState({ error });
-    throw error;
-  }
-}
-
-/** Loads the user's channels and their flags, and keeps them up to date. Call it once. */
-export function syncChannels() {
+/**
+ * Loads the user's channels and their flags, and keeps them up to date. Call it once. It returns the IDs of
+ * the channels that the user had joined at their last visit, whose requests need not wait for the list.
+ */
+export function syncChannels(): string[] {
+  const notices = { kinds: [Kind.MemberAdded, Kind.MemberRemoved], "#p": [me()] };
+  let stored: Event[] | undefined = [];
   subscribeForever({
-    filters: [flagsFilter(), { kinds: [Kind.MemberAdded, Kind.MemberRemoved], "#p": [me()], limit: 0 }],
+    filters: [flagsFilter(), { ...notices, limit: 0 }],
+    initial: [{ ...notices, since: now() - noticeMarginSeconds, limit: maxNotices }],
     onEvent: (event) => {
       if (event.kind === Kind.ReadState) void receiveFlags(event);
-      else receiveNotice(event);
+      else if (stored) stored.push(event);
+      else state.receiveNotice(event);
     },
-    onStart: () => keepTrying(startFollowing),
-    onRevoked: refreshChannels, // the HTTP status tells why
+    onGap: () => {
+      stored = [];
+    },
+    onStart: () => {
+      state.start(stored ?? []);
+      stored = undefined;
+    },
+    onRevoked: state.refresh, // the HTTP status tells why
+  });
+  // The list is requested no earlier than the login, because HTTP reads would bypass the login queue.
+  const stop = onOnline(() => {
+    stop();
+    if (stored) state.preload();
   });
   useConnection.subscribe(({ status }, previous) => {
-    if (status === "offline" && previous.status === "connecting") void refreshChannels();
+    if (status === "offline" && previous.status === "connecting") void state.refresh();
   });
+  const saved = restoreChannelIds();
+  void state.follow(saved);
+  useStore.subscribe(({ joined }) => joined && saveChannelIds(joined.map(({ id }) => id)));
+  return saved;
 }

@@ -5,9 +5,14 @@ import useSWR, { mutate } from "swr";
 import { codeOf } from "../relay/errors";
 import { type Event, Kind, now, oldestFirst, tagsNamed } from "../relay/events";
 import { query, relayUrl } from "../relay/http";
-import { sleep } from "../relay/retry";
+import { withTimeout } from "../relay/retry";
+import { script } from "../relay/scripts";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
+import { cached, forget } from "./cache";
+
+/** Loads the standard emoji. */
+export const loadEmojiData = script(() => import("../chat/emojiData"), "gemoji");
 
 const setName = "buzz:custom-emoji";
 const setFilter = { kinds: [Kind.EmojiSet], "#d": [setName] };
@@ -16,9 +21,7 @@ const maxSets = 500;
 const maxEmoji = 5000;
 /** The number of different custom emoji in one text. */
 const maxUsed = 50;
-const cacheMs = 30_000;
-/** How long a message waits for the sets before it is sent without its emoji. */
-const lookupTimeoutMs = 5000;
+const lookupTimeoutMs = 10_000;
 
 export interface CustomEmoji {
   name: string;
@@ -47,18 +50,14 @@ export const emojiTag = ({ name, url }: CustomEmoji) => ["emoji", name, url];
 
 /** The hashes of the files that have turned out to be deleted or blocked. */
 const missing = new Set<string>();
-let cache: { sets: Promise<Event[]>; at: number } | undefined;
 const swrKey = "custom emoji";
 
 /** Returns the community's emoji by name. A standard emoji keeps its name. Otherwise the newest set wins. */
 async function loadCustomEmoji(): Promise<CustomEmoji[]> {
-  if (!cache || Date.now() - cache.at > cacheMs)
-    cache = { sets: query({ ...setFilter, limit: maxSets }), at: Date.now() };
-  const sets = await cache.sets.catch((error) => {
-    cache = undefined;
-    throw error;
-  });
-  const standard = new Set((await import("../chat/emojiData")).gemoji.flatMap(({ names }) => names));
+  const sets = await cached(swrKey, () => query({ ...setFilter, limit: maxSets }));
+  // A message must not wait for a script, which an upgrade may have removed.
+  const { gemoji } = await loadEmojiData().catch(() => ({ gemoji: [] }));
+  const standard = new Set(gemoji.flatMap(({ names }) => names));
   const all = sets
     .toSorted(oldestFirst)
     .flatMap(emojiIn)
@@ -86,12 +85,12 @@ const codeRuns = /(?<![A-Za-z0-9:])(?::[a-z0-9_+-]{1,64}:)+(?![A-Za-z0-9:])/g;
 export const codesIn = (text: string) =>
   [...new Set((text.match(codeRuns) ?? []).join("").match(/:[^:]+:/g))].slice(0, maxUsed);
 
-/** Returns the tags for the custom emoji in a text. It has none for those that cannot be loaded in time. */
+/** Returns the tags for the custom emoji in a text. It fails if the relay does not answer in time. */
 export async function loadEmojiTags(text: string): Promise<string[][]> {
   const codes = codesIn(text);
   if (codes.length === 0) return [];
-  const all = await Promise.race([loadCustomEmoji().catch(console.warn), sleep(lookupTimeoutMs)]);
-  return (all ?? []).filter(({ code }) => codes.includes(code)).map(emojiTag);
+  const all = await withTimeout(loadCustomEmoji(), lookupTimeoutMs, "The emoji could not be looked up.");
+  return all.filter(({ code }) => codes.includes(code)).map(emojiTag);
 }
 
 /** Adds an emoji to the user's set, or removes it if there is no URL. */
@@ -107,6 +106,6 @@ export async function setOwnEmoji(name: string, url?: string, retries = 5): Prom
     if (retries > 0 && codeOf(error) === "stale_version") return setOwnEmoji(name, url, retries - 1);
     throw error;
   }
-  cache = undefined;
+  forget(swrKey);
   await mutate(swrKey);
 }

@@ -19,14 +19,14 @@ const maxJoined = 100;
 export type { UserGroup };
 
 /** The community's groups, or a guest's own. */
-export const useGroups = create<{ groups: UserGroup[] }>(() => ({ groups: [] }));
+export const useGroups = create(() => ({ groups: [] as UserGroup[], loaded: false }));
 
 let requestedAt = Number.NEGATIVE_INFINITY;
 
 export async function loadGroups(): Promise<UserGroup[]> {
   requestedAt = performance.now();
   const { groups } = await api("GET /api/groups");
-  useGroups.setState({ groups });
+  useGroups.setState({ groups, loaded: true });
   return groups;
 }
 

@@ -66,6 +66,24 @@ function setUp(count: number, pageSize = 4) {
   return { log, history, post, remove, deliver, respond, drain };
 }
 
+for (const [row, rows] of [
+  [undefined, ["6", "7", "8", "9", "10"]],
+  ["7", ["6", "7", "8", "9", "10"]],
+  ["2", ["0", "1", "2", "3"]],
+] as const) {
+  test(`a window that is opened ahead waits for its row (${row}), and misses no live event`, async () => {
+    const { history, post, drain } = setUp(10);
+    let arrive = (_row?: string) => {};
+    void history.openAhead(new Promise((resolve) => (arrive = resolve)));
+    post();
+    await drain();
+    assert.equal(history.store.getState().opening, undefined);
+    arrive(row);
+    await drain();
+    assert.deepEqual([ids(history.rows), history.store.getState().opening?.row], [rows, row]);
+  });
+}
+
 const action = fc.constantFrom(
   "post",
   "post",

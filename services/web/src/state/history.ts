@@ -78,13 +78,39 @@ export class History {
       this.#request = undefined;
       return this.#publish({ opening: { serial, row }, error: undefined });
     }
-    const replace = (page: Page) => {
-      this.#page = page;
-      this.#live = [];
-      return { opening: { serial, row } };
-    };
     this.#retry = () => this.open(row);
-    await this.#load({ around: row }, replace, row ? () => this.open() : undefined);
+    await this.#load(
+      () => this.source.fetchPage({ around: row }),
+      (page) => this.#replace(page, { serial, row }),
+      row ? () => this.open() : undefined,
+    );
+  }
+
+  /**
+   * Like the first open, for a row that is not known yet. It loads the newest page meanwhile, which usually
+   * includes the row. destination must not fail.
+   */
+  async openAhead(destination: Promise<string | undefined>): Promise<void> {
+    let row: string | undefined;
+    const fetch = async () => {
+      const [newest] = await Promise.all([this.source.fetchPage({}), destination]);
+      row = await destination;
+      return !row || newest.entries.some(({ id }) => id === row)
+        ? newest
+        : this.source.fetchPage({ around: row });
+    };
+    this.#retry = () => this.openAhead(destination);
+    await this.#load(
+      fetch,
+      (page) => this.#replace(page, { serial: 1, row }),
+      () => this.open(),
+    );
+  }
+
+  #replace(page: Page, opening: HistoryState["opening"]) {
+    this.#page = page;
+    this.#live = [];
+    return { opening };
   }
 
   /**
@@ -127,18 +153,26 @@ export class History {
       return {};
     };
     this.#retry = () => this.#extend(side);
-    await this.#load({ [side]: anchor.id }, add, () => {
-      this.#remove([anchor.id]);
-      return this.#extend(side);
-    });
+    await this.#load(
+      () => this.source.fetchPage({ [side]: anchor.id }),
+      add,
+      () => {
+        this.#remove([anchor.id]);
+        return this.#extend(side);
+      },
+    );
   }
 
   /** Fetches and applies a page, unless a later request supersedes it. */
-  async #load(anchor: Anchor, apply: (page: Page) => Partial<HistoryState>, onMissing?: () => Promise<void>) {
+  async #load(
+    fetch: () => Promise<Page>,
+    apply: (page: Page) => Partial<HistoryState>,
+    onMissing?: () => Promise<void>,
+  ) {
     const request = { received: [] };
     this.#request = request;
     try {
-      const page = await this.source.fetchPage(anchor);
+      const page = await fetch();
       if (this.#request !== request) return;
       this.#request = undefined;
       const changes = apply(page);

@@ -1,9 +1,10 @@
 // Reads the relay's paged directory. A list that fits in one page is loaded once and filtered by the
 // caller. A longer one is searched by the relay.
 
-import { useEffect, useMemo, useState } from "react";
+import { useEffect, useMemo, useRef, useState } from "react";
+import useSWR, { useSWRConfig } from "swr";
 import { create } from "zustand";
-import { retry } from "../relay/retry";
+import { cached } from "./cache";
 import { nameEnds } from "./words";
 
 /** How long typing must pause before a list is searched. */
@@ -22,18 +23,16 @@ export interface Source<T> {
   load(query: { q: string; cursor?: string }): Promise<Page<T>>;
 }
 
-/** Returns the first pages of the items that match a text. It requests each page only once. */
+/** Returns the first pages of the items that match a text. It reuses recent pages. */
 export type Reader = <T>(source: Source<T>, text: string, pages?: number) => Promise<Page<T>>;
 
+let lastId = 0;
+
+/** Each reader starts afresh, so that a screen shows the list as it was when the screen opened. */
 export function createReader(): Reader {
-  const cache = new Map<string, Promise<Page<unknown>>>();
-  function load<T>(source: Source<T>, q: string, cursor?: string) {
-    const key = JSON.stringify([source.id, q, cursor]);
-    const page = cache.get(key) ?? source.load({ q, cursor });
-    cache.set(key, page);
-    page.catch(() => cache.delete(key));
-    return page as Promise<Page<T>>;
-  }
+  const reader = ++lastId;
+  const load = <T>(source: Source<T>, q: string, cursor?: string) =>
+    cached(JSON.stringify([reader, source.id, q, cursor]), () => source.load({ q, cursor }));
   return async (source, text, pages = 1) => {
     const first = await load(source, "");
     const q = first.next ? text : "";
@@ -67,34 +66,32 @@ const useVersion = create(() => 0);
 export const refreshLists = () => useVersion.setState((version) => version + 1, true);
 
 /**
- * Calls load whenever key changes, unless it is false, and returns the latest result in the form of an SWR
- * result. The previous result stays until the next has arrived.
+ * Calls load whenever key changes, unless it is false, and returns the latest result. The previous result
+ * stays until the next has arrived, and isCurrent is false meanwhile.
  */
 export function useReader<T>(key: string | false, load: (read: Reader) => Promise<T>) {
   const version = useVersion();
   const enabled = key !== false;
   const read = useMemo(createReader, [version, enabled]);
-  const [result, setResult] = useState<{ data?: T; error?: unknown }>({});
+  // SWR evicts nothing by itself, so all keystrokes share one entry, which is deleted afterward.
+  const entry = useMemo(() => enabled && `list:${++lastId}`, [enabled]);
+  const { cache } = useSWRConfig();
+  useEffect(() => (entry ? () => cache.delete(entry) : undefined), [entry, cache]);
+
+  const request = JSON.stringify([version, key]);
+  const lastSent = useRef("");
+  const fetch = async () => {
+    lastSent.current = request;
+    return { request, result: await load(read) };
+  };
+  const { data, error, mutate } = useSWR(entry, fetch, { revalidateOnFocus: false });
+  const delayMs = data ? typingDelayMs : 0;
   useEffect(() => {
-    if (!enabled) return setResult((old) => (old.data === undefined && !old.error ? old : {}));
-    const outdated = new AbortController();
-    const attempt = async () => {
-      try {
-        const data = await load(read);
-        if (!outdated.signal.aborted) setResult({ data });
-      } catch (error) {
-        if (!outdated.signal.aborted) setResult(({ data }) => ({ data, error }));
-        throw error;
-      }
-    };
-    const start = () => retry(attempt, outdated.signal).catch(() => {}); // the result has the error
-    const timer = setTimeout(start, result.data === undefined ? 0 : typingDelayMs);
-    return () => {
-      outdated.abort();
-      clearTimeout(timer);
-    };
-  }, [key, read]);
-  return { ...result, read, mutate: refreshLists };
+    if (!entry || lastSent.current === request) return;
+    const timer = setTimeout(() => mutate(), delayMs);
+    return () => clearTimeout(timer);
+  }, [entry, request, delayMs, mutate]);
+  return { data: data?.result, error, isCurrent: data?.request === request, read, mutate: refreshLists };
 }
 
 /** Returns at least the items that match a text. showMore is set while there are more. */

@@ -3,6 +3,7 @@
 import type { Filter } from "nostr-tools/filter";
 import { create } from "zustand";
 import { useShallow } from "zustand/shallow";
+import { batch, chunks } from "../relay/batch";
 import { type Event, Kind, tagValue, threadSummaryKind } from "../relay/events";
 import { me } from "../relay/session";
 import { subscribe } from "../relay/socket";
@@ -50,7 +51,6 @@ const cached = new Map<History, ReturnType<typeof setTimeout>>();
 const eventListeners = new Set<(event: Event) => void>();
 const catchUpListeners = new Set<() => void>();
 const watched = new Set<string>();
-const queued: string[] = [];
 let lastEpoch = 0;
 
 export const feedOf = (channel: string) => useFeeds.getState().get(channel) ?? emptyFeed;
@@ -183,6 +183,10 @@ function follow(channels: string[], ...stored: Filter[]) {
   });
 }
 
+const followTogether = batch((channels: string[]) => {
+  for (const group of chunks(channels, maxChannelsPerSubscription)) follow(group);
+});
+
 /**
  * Follows a channel. Calls in one task share a subscription. Later calls get another, because a cursor
  * is valid only for an unchanged set of channels.
@@ -190,10 +194,7 @@ function follow(channels: string[], ...stored: Filter[]) {
 export function watch(channel: string) {
   if (watched.has(channel)) return;
   watched.add(channel);
-  if (queued.push(channel) > 1) return;
-  queueMicrotask(() => {
-    while (queued.length > 0) follow(queued.splice(0, maxChannelsPerSubscription));
-  });
+  followTogether(channel);
 }
 
 /** Like watch, but also reports the latest message, which can arrive before a new conversation is known. */

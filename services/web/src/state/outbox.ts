@@ -1,92 +1,91 @@
-// Messages stay in local storage until the relay acknowledges them. Resending a signed event is
-// idempotent, so a lost acknowledgment or a second tab cannot create a duplicate.
+// Connects the OutboxQueue to the relay and to React.
 
-import { create } from "zustand";
-import { type Event, Kind, now, oldestFirst, tagValue, threadRoot } from "../relay/events";
-import { nonceTag } from "../relay/http";
-import { backoffMs, sleep } from "../relay/retry";
-import { sign } from "../relay/session";
-import { isOnline, onOnline, Rejection, submit } from "../relay/socket";
+import { useShallow } from "zustand/shallow";
+import { loadMentionTags, type MentionText } from "../chat/useMentions";
+import { batch } from "../relay/batch";
+import { Rejection } from "../relay/errors";
+import { now } from "../relay/events";
+import { me, sign } from "../relay/session";
+import { isOnline, onOnline, submit } from "../relay/socket";
+import { systemClock } from "../relay/timers";
+import { codesIn, loadEmojiTags } from "./customEmoji";
 import { acknowledge, loadedRows } from "./messages";
+import { isHeld, keyPrefix, type Message, OutboxQueue } from "./outboxQueue";
 
-const keyPrefix = "outbox:";
-const maxLeadSeconds = 60;
+/** How long this tab leaves another tab's message to that tab, which may have closed. */
+const takeOverMs = 5000;
 
-interface Outbox {
-  events: Event[];
-  /** The reasons why events were rejected, by event ID. */
-  errors: Record<string, Rejection>;
+/** The input for a message's final tags. */
+interface Lookup {
+  /** The tags that need no request. */
+  tags: string[][];
+  /** Set if the names in the text have yet to be looked up. */
+  mentions?: MentionText;
 }
 
-function storedEvents(): Event[] {
-  return Object.entries(localStorage)
-    .filter(([key]) => key.startsWith(keyPrefix))
-    .map(([, json]) => JSON.parse(json))
-    .sort(oldestFirst);
-}
+const outbox = new OutboxQueue<Lookup>({
+  clock: systemClock,
+  storage: () => localStorage,
+  me,
+  now,
+  isOnline,
+  lookUp: async ({ tags, mentions }, content) => {
+    const found = await Promise.all([mentions ? loadMentionTags(mentions) : [], loadEmojiTags(content)]);
+    return [...tags, ...found.flat()];
+  },
+  sign: ({ kind, tags, content, created_at }) => sign(kind, tags, content, created_at),
+  submit,
+  recentRows: (channel, thread) => loadedRows(channel, thread).slice(-10),
+  onAccepted: acknowledge,
+});
 
-export const useOutbox = create<Outbox>(() => ({ events: [], errors: {} }));
-
-export function discard(event: Event) {
-  localStorage.removeItem(keyPrefix + event.id);
-  useOutbox.setState({ events: storedEvents() });
-}
-
-let sending = false;
-let failures = 0;
-
-async function sendNext() {
-  const { events, errors } = useOutbox.getState();
-  const event = events.find(({ id }) => !errors[id]);
-  if (!event || sending || !isOnline()) return;
-  sending = true;
-  try {
-    await submit(event);
-    failures = 0;
-    acknowledge(event);
-    discard(event);
-  } catch (error) {
-    if (error instanceof Rejection) useOutbox.setState({ errors: { ...errors, [event.id]: error } });
-    else await sleep(backoffMs(++failures, error));
-  }
-  sending = false;
-  void sendNext();
-}
+export const useOutbox = outbox.store;
 
 /** Loads the unsent messages, and sends them whenever the connection is up. */
 export function syncOutbox() {
-  useOutbox.setState({ events: storedEvents() });
-  onOnline(sendNext);
+  const takeOver = batch(outbox.flush, takeOverMs);
+  outbox.restore();
+  onOnline(outbox.flush);
+  addEventListener("storage", ({ key }) => {
+    if (key?.startsWith(keyPrefix) && outbox.reload().length > 0) takeOver();
+  });
 }
 
-/** The outbox and other clients sort by whole seconds, so a quick response must be dated ahead. */
-function nextTimestamp(channel: string, thread?: string): number {
-  const recent = [...loadedRows(channel, thread).slice(-10), ...useOutbox.getState().events];
-  const candidates = recent.map((event) => event.created_at + 1);
-  return Math.max(now(), ...candidates.filter((time) => time <= now() + maxLeadSeconds));
+/** The mentions of a message, as far as the message box knows them. */
+interface KnownMentions {
+  tags: string[][];
+  /** Set if tags may be incomplete. */
+  pending?: MentionText;
 }
 
-/** Signs a message and queues it for delivery. */
-export async function sendMessage(
-  channel: string,
-  content: string,
-  tags: string[][],
-  kind: number = Kind.Chat,
-) {
-  const event = await sign(
-    kind,
-    [["h", channel], ...tags, nonceTag()],
-    content,
-    nextTimestamp(channel, threadRoot({ tags })),
+/** Stores a message and shows it, before it returns. It throws if the browser's storage is full. */
+export function sendMessage(message: Omit<Message<Lookup>, "lookup">, mentions: KnownMentions) {
+  const tags = [...message.tags, ...mentions.tags];
+  const lookup = mentions.pending ? { tags: message.tags, mentions: mentions.pending } : { tags };
+  const isComplete = !mentions.pending && codesIn(message.content).length === 0;
+  outbox.add({ ...message, tags, lookup: isComplete ? undefined : lookup });
+}
+
+/** Returns why the event with an ID is unsent, and what the user can do. It is undefined for any other event. */
+export function useDelivery(id: string) {
+  const { entry, held, stalled } = useOutbox(
+    useShallow(({ entries, stalled }) => {
+      const entry = entries.find(({ event }) => event.id === id);
+      return { entry, held: entry && isHeld(entry, entries), stalled: entry && stalled.includes(entry.key) };
+    }),
   );
-  localStorage.setItem(keyPrefix + event.id, JSON.stringify(event));
-  useOutbox.setState({ events: storedEvents() });
-  void sendNext();
+  return (
+    entry && {
+      error: entry.failure && new Rejection(entry.failure.message, entry.failure.code),
+      /** An earlier message has failed. */
+      held,
+      /** The names or emoji in the message cannot be looked up at the moment. */
+      stalled,
+      retry: () => outbox.retry(entry),
+      skipLookup: () => outbox.skipLookup(entry),
+      discard: () => outbox.discard(entry),
+    }
+  );
 }
 
-/** Replaces a rejected message with a copy that has the current time. */
-export async function resend(event: Event) {
-  const tags = event.tags.filter(([name]) => name !== "h" && name !== "nonce");
-  await sendMessage(tagValue(event, "h"), event.content, tags, event.kind);
-  discard(event);
-}
+export type Delivery = NonNullable<ReturnType<typeof useDelivery>>;

@@ -20,7 +20,7 @@ import { addEvents, attach, cachedHistory, feedOf, useFeed } from "./messages";
 import { useOutbox } from "./outbox";
 import { lookUp } from "./people";
 import { deletedBy, isRowOf, maxHuddleSeconds, placeholder, rowKinds, type Scope } from "./timeline";
-import { unreadIn, useUnreadLoaded } from "./unread";
+import { unreadIn, useUnreadLoaded, whenUnreadLoaded } from "./unread";
 
 const pageSize = 50;
 /** The relay accepts 128 filters in a query. */
@@ -115,7 +115,8 @@ function createHistory(scope: Scope) {
 export function useHistory(channel: string, thread?: string, target?: string) {
   // Pages are loaded after the subscription has started, so that no event falls between them.
   const epoch = useFeed(channel, (feed) => feed.epoch);
-  const ready = useUnreadLoaded() && epoch > 0;
+  const unreadLoaded = useUnreadLoaded();
+  const subscribed = epoch > 0;
   // A new epoch discards the old rows.
   const history = useMemo(
     () => cachedHistory({ channel, thread }) ?? createHistory({ channel, thread }),
@@ -128,12 +129,14 @@ export function useHistory(channel: string, thread?: string, target?: string) {
   useLayoutEffect(() => attach(history), [history]);
   useLayoutEffect(() => {
     const isFirst = opened.current !== history;
-    if (!ready || !(isFirst || target)) return;
+    const isAhead = !unreadLoaded && !target;
+    if (!subscribed || !(isFirst || target) || !(unreadLoaded || isAhead)) return;
     opened.current = history;
-    const row = target ?? history.place?.row ?? unreadIn(history.scope)?.first;
-    void (isFirst ? history.reopen(row) : history.open(row));
+    const row = () => target ?? history.place?.row ?? unreadIn(history.scope)?.first;
+    if (isAhead) void history.openAhead(whenUnreadLoaded().then(row));
+    else void (isFirst ? history.reopen(row()) : history.open(row()));
     setPositioned(history);
-  }, [history, ready, target]);
+  }, [history, subscribed, unreadLoaded, target]);
   const failures = useRef(0);
   const { error } = state;
   useEffect(() => {
@@ -147,11 +150,15 @@ export function useHistory(channel: string, thread?: string, target?: string) {
       void (state.hasOlder ? history.loadOlder() : history.loadNewer());
   }, [history, state]);
 
-  const outbox = useOutbox(({ events }) => events);
+  const outbox = useOutbox(({ entries }) => entries);
   return useMemo(() => {
-    const own = outbox.filter((event) => tagValue(event, "h") === channel && isRowOf(event, history.scope));
-    const unsent = state.hasNewer ? [] : own.filter(({ id }) => !state.rows.some((row) => row.id === id));
+    const own = outbox.filter(
+      ({ event }) => tagValue(event, "h") === channel && isRowOf(event, history.scope),
+    );
+    const unsent = state.hasNewer
+      ? []
+      : own.map(({ event }) => event).filter(({ id }) => !state.rows.some((row) => row.id === id));
     const opening = positioned === history ? state.opening : undefined;
-    return { ...state, opening, history, rows: [...state.rows, ...unsent], lastUnsent: own.at(-1)?.id };
+    return { ...state, opening, history, rows: [...state.rows, ...unsent], lastUnsent: own.at(-1)?.key };
   }, [state, history, outbox, channel, positioned]);
 }

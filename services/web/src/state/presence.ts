@@ -3,6 +3,7 @@
 
 import { useEffect } from "react";
 import { create } from "zustand";
+import { batch } from "../relay/batch";
 import { type Event, isHex32, Kind, tagValue } from "../relay/events";
 import { me } from "../relay/session";
 import { queryStored, subscribe } from "../relay/socket";
@@ -20,7 +21,6 @@ let watched: string[] = [];
 /** The watched keys whose presence has been loaded. */
 const loaded = new Set<string>();
 let unsubscribe: (() => unknown) | undefined;
-let updateDue = false;
 
 function statusOf(event: Event): [string, boolean] {
   const fromRelay = event.pubkey === usePeople.getState().relayKey;
@@ -35,7 +35,6 @@ async function load(authors: string[]) {
 }
 
 function update() {
-  updateDue = false;
   const keys = [...displayed.keys()].slice(-maxWatched);
   if (keys.length === watched.length && keys.every((key) => watched.includes(key))) return;
   const dropped = watched.filter((key) => !keys.includes(key));
@@ -62,12 +61,13 @@ function update() {
   previous?.();
 }
 
+const updateSoon = batch(update, batchDelayMs);
+
 function display(pubkey: string, change: number) {
   const count = (displayed.get(pubkey) ?? 0) + change;
   if (change > 0 || count === 0) displayed.delete(pubkey);
   if (count > 0) displayed.set(pubkey, count);
-  if (!updateDue) setTimeout(update, batchDelayMs);
-  updateDue = true;
+  updateSoon();
 }
 
 /** Reports whether a user is online, and follows that while the component is mounted. */

@@ -5,7 +5,7 @@ import { parseObject } from "../relay/events";
 const storageKey = "profiles";
 const maxProfiles = 300;
 
-interface SavedProfile {
+export interface SavedProfile {
   name: string;
   picture?: string;
 }
@@ -13,12 +13,12 @@ interface SavedProfile {
 /** By public key, oldest first. It is undefined while nothing may be saved. */
 let saved: Map<string, SavedProfile> | undefined;
 
+/** Returns the saved profiles by public key. */
 export function restoreProfiles() {
   const stored = parseObject<Record<string, SavedProfile>>(localStorage.getItem(storageKey) ?? "");
   saved = new Map(Object.entries(stored as Record<string, SavedProfile>));
+  return stored;
 }
-
-export const savedProfile = (pubkey: string) => saved?.get(pubkey);
 
 /** Records the relay's answer for each key. A key without a profile is removed. */
 export function saveProfiles(pubkeys: string[], current: Record<string, SavedProfile>) {

@@ -26,3 +26,27 @@ export const deletionOf = (target: string, channel = "a") =>
 
 /** Lets all promise callbacks run. */
 export const settle = () => setImmediate();
+
+/** Returns a function whose calls stay in requests until the test answers them, in any order. */
+export function heldRequests<Input, Output>() {
+  const requests: { input: Input; answer(output: Output): Promise<void>; fail(): Promise<void> }[] = [];
+  const send = (input: Input) =>
+    new Promise<Output>((resolve, reject) => {
+      const answer = async (output: Output) => {
+        resolve(output);
+        await settle();
+      };
+      const fail = async () => {
+        reject(new Error("The relay cannot be reached."));
+        await settle();
+      };
+      requests.push({ input, answer, fail });
+    });
+  /** Removes and returns the oldest request. */
+  const take = () => {
+    const request = requests.shift();
+    if (!request) throw new Error("no request is pending");
+    return request;
+  };
+  return { requests, send, take };
+}

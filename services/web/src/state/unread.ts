@@ -18,6 +18,8 @@ const mentionPollMs = 60_000;
 /** Identifies this tab's marks among the live ones. */
 let client = "";
 let joined = new Set<string>();
+/** Whether joined has come from the relay. */
+let listed = false;
 
 const readState = new ReadState({
   me,
@@ -41,6 +43,18 @@ export const useUnreadScopes = <T>(select: (scopes: Unread[]) => T) =>
 
 /** Reports whether the first request for the counts has ended. */
 export const useUnreadLoaded = () => useStore(readState.store, ({ loaded }) => loaded);
+
+/** Resolves when useUnreadLoaded becomes true. */
+export const whenUnreadLoaded = () =>
+  new Promise<void>((resolve) => {
+    const check = () => {
+      if (!readState.store.getState().loaded) return;
+      stop();
+      resolve();
+    };
+    const stop = readState.store.subscribe(check);
+    check();
+  });
 
 export function total(scopes: Unread[], count: (scope: Unread) => number): number {
   return Math.min(
@@ -93,12 +107,19 @@ export const isHeld = (scope: Scope) => held.has(scopeKey(scope));
 
 export const release = (scope: Scope) => void held.delete(scopeKey(scope));
 
+/** Watches the channels that the user has probably joined, before the relay has listed them. */
+export function watchAhead(ids: string[]) {
+  joined = new Set(ids);
+  for (const id of ids) watch(id);
+}
+
 /** Sets the channels that the user has joined, and watches them. */
 export function watchJoined(channels: Channel[]) {
   const { loaded } = readState.store.getState();
   const before = joined;
   joined = new Set(channels.map(({ id }) => id));
-  for (const { id, type } of channels) (loaded && type === "direct" ? watchFromLatest : watch)(id);
+  for (const { id, type } of channels) (listed && loaded && type === "direct" ? watchFromLatest : watch)(id);
+  listed = true;
   const changed = [...before, ...joined].filter((id) => before.has(id) !== joined.has(id));
   if (changed.length > 0 && loaded) readState.refresh(changed);
   else if (joined.size === 0) readState.refresh(); // there is no subscription to catch up

@@ -4,6 +4,7 @@ import { useEffectEvent, useLayoutEffect, useRef, useState } from "react";
 import { createPortal } from "react-dom";
 import { isHex32 } from "../relay/events";
 import { relayUrl } from "../relay/http";
+import { script } from "../relay/scripts";
 import { me } from "../relay/session";
 import { channelPath } from "../state/channels";
 import { showError } from "./actions";
@@ -38,11 +39,13 @@ function wrap(element: Element, wrapper: HTMLElement) {
   wrapper.append(element);
 }
 
+const loadHighlighter = script(() => import("highlight.js/lib/common"), "default");
+
 async function highlight(code: HTMLElement, budget = { ms: highlightBudgetMs }) {
   const language = code.className.replace("language-", "");
   if (!language || code.textContent.length > (language === "diff" ? maxDiffLength : maxHighlightedLength))
     return;
-  const { default: hljs } = await import("highlight.js/lib/common");
+  const { default: hljs } = await loadHighlighter();
   const start = performance.now();
   if (budget.ms > 0 && hljs.getLanguage(language)) hljs.highlightElement(code);
   budget.ms -= performance.now() - start;

@@ -3,6 +3,7 @@ import { modals } from "@mantine/modals";
 import { notifications } from "@mantine/notifications";
 import { Check, Copy, type LucideIcon } from "lucide-react";
 import { type ComponentProps, type PropsWithChildren, type ReactNode, useState } from "react";
+import { Boundary } from "./Boundary";
 import { describeError } from "./format";
 
 export const showError = (error: unknown) =>
@@ -92,7 +93,8 @@ export function Form({ submit, button, onSubmit, children }: FormProps) {
   );
 }
 
-export const openDialog = (title: string, children: ReactNode) => modals.open({ title, children });
+export const openDialog = (title: string, children: ReactNode) =>
+  modals.open({ title, children: <Boundary>{children}</Boundary> });
 
 interface FormDialog extends Pick<FormProps, "submit" | "onSubmit"> {
   title: string;

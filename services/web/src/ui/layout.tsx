@@ -2,11 +2,11 @@ import "./sidebar.css";
 import { Burger, Drawer, Group, Stack, Table, Text, Title, VisuallyHidden } from "@mantine/core";
 import { useDocumentTitle, useMediaQuery } from "@mantine/hooks";
 import { createContext, type PropsWithChildren, type ReactNode, use, useState } from "react";
-import { Link, useRoute } from "wouter";
+import { Link, useLocation, useRoute } from "wouter";
 import { titlePrefix, useAttention } from "./attention";
+import { Boundary } from "./Boundary";
 import { formatCount } from "./format";
 import logo from "./logo.svg";
-import { Boundary } from "./states";
 import { useBackToClose } from "./useBackToClose";
 
 /** The drawer is "left" when the user has chosen something in it, which then decides where the focus goes. */
@@ -21,14 +21,17 @@ interface ShellProps extends PropsWithChildren {
   action?: ReactNode;
   navigation: ReactNode;
   footer: ReactNode;
+  /** Stays above every screen, even one that has failed. Each notice needs its own Boundary. */
+  notices?: ReactNode;
 }
 
 /** The frame of every signed-in screen. */
-export function Shell({ title, action, navigation, footer, children }: ShellProps) {
+export function Shell({ title, action, navigation, footer, notices, children }: ShellProps) {
   const wide = useMediaQuery("(min-width: 48em)", undefined, { getInitialValueInEffect: false });
   const [drawer, setDrawer] = useState<DrawerState>("dismissed");
   const dismiss = () => setDrawer("dismissed");
   useBackToClose(drawer === "open" && !wide, dismiss);
+  const [screen] = useLocation();
   const sidebar = (
     <nav className="sidebar">
       <div className="pane-header">
@@ -36,8 +39,10 @@ export function Shell({ title, action, navigation, footer, children }: ShellProp
         <h2>{title}</h2>
         {action}
       </div>
-      {navigation}
-      <div className="nav-footer">{footer}</div>
+      <Boundary>{navigation}</Boundary>
+      <div className="nav-footer">
+        <Boundary inline>{footer}</Boundary>
+      </div>
     </nav>
   );
   return (
@@ -57,7 +62,8 @@ export function Shell({ title, action, navigation, footer, children }: ShellProp
         </Drawer.Root>
       )}
       <main className="pane">
-        <Boundary>{children}</Boundary>
+        {notices}
+        <Boundary screen={screen}>{children}</Boundary>
       </main>
     </SetDrawer>
   );

@@ -1,8 +1,13 @@
 // The web worker of slowMarkup.ts. It answers a job with "started", and then with the result or null.
 
 import { boundedHtml, documentHtml } from "./documentSyntax";
-import { toHtml } from "./markup";
-import type { Job } from "./slowMarkup";
+import { type Reference, type Syntax, toHtml } from "./markup";
+
+export interface Job {
+  text: string;
+  references: Reference[];
+  syntax: Syntax | "document";
+}
 
 addEventListener("message", ({ data: { text, references, syntax } }: MessageEvent<Job>) => {
   postMessage("started");

@@ -1,17 +1,16 @@
 // Parses documents and long messages in a web worker, which can be stopped if crafted text takes too long.
 
-import type { Markup, Reference, Syntax } from "./markup";
+import { workerScript } from "../relay/scripts";
+import type { Markup } from "./markup";
+import type { Job } from "./markupWorker";
+import workerUrl from "./markupWorker.ts?worker&url";
+
+workerScript(workerUrl);
 
 /** Real documents take about a hundredth of this. */
 const timeoutMs = 5000;
 /** A list renders a message again whenever it scrolls into view. */
 const maxCached = 20;
-
-export interface Job {
-  text: string;
-  references: Reference[];
-  syntax: Syntax | "document";
-}
 
 const cache = new Map<string, Markup | null>();
 let worker: Worker | undefined;
@@ -27,7 +26,7 @@ function run(job: Job): Promise<Markup | null> {
       worker = undefined;
       resolve(null);
     };
-    worker ??= new Worker(new URL("./markupWorker.ts", import.meta.url));
+    worker ??= new Worker(workerUrl);
     worker.onerror = (error) => {
       reject(error);
       stop();

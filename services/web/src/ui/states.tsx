@@ -1,6 +1,6 @@
 import { Button, Center, Loader, Stack, Text } from "@mantine/core";
 import { type LucideIcon, TriangleAlert } from "lucide-react";
-import { Component, type PropsWithChildren, type ReactNode, Suspense } from "react";
+import type { PropsWithChildren, ReactNode } from "react";
 import { describeError } from "./format";
 
 interface EmptyProps extends PropsWithChildren {
@@ -57,18 +57,6 @@ interface AsyncProps<T> {
 export function Async<T>({ result, children }: AsyncProps<T>) {
   if (result.data !== undefined) return children(result.data);
   return result.error ? <Failure error={result.error} onRetry={() => result.mutate()} /> : <Loading />;
-}
-
-/** Handles lazily loaded screens and rendering errors, such as a script that an upgrade removed. */
-export class Boundary extends Component<PropsWithChildren> {
-  state: { error?: unknown } = {};
-
-  static getDerivedStateFromError = (error: unknown) => ({ error });
-
-  render() {
-    if (this.state.error) return <Failure error={this.state.error} onRetry={() => location.reload()} />;
-    return <Suspense fallback={<Loading />}>{this.props.children}</Suspense>;
-  }
 }
 
 export type Tone = "neutral" | "info" | "good" | "warn" | "bad";

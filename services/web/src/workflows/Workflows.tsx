@@ -1,17 +1,17 @@
 import "./workflows.css";
 import { Box, Button, Group, Text } from "@mantine/core";
 import { ChevronRight, Plus, WorkflowIcon } from "lucide-react";
-import { lazy } from "react";
 import { Link, Route, Switch } from "wouter";
 import { ChannelLabel } from "../chat/ChannelLabel";
 import { humanize, plural } from "../ui/format";
 import { Page } from "../ui/layout";
+import { lazy } from "../ui/lazy";
 import { Name } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
 import { useWorkflows, type Workflow } from "./model";
 import { Runs } from "./Runs";
 
-const Editor = lazy(() => import("./Editor"));
+const Editor = lazy(() => import("./Editor"), { preload: false });
 
 export default function Workflows() {
   return (

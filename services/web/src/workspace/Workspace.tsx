@@ -1,5 +1,5 @@
 import { Button, Text } from "@mantine/core";
-import { lazy, useEffect } from "react";
+import { useEffect } from "react";
 import { Redirect, Route, Switch } from "wouter";
 import { confirmSignOut } from "../account/AccountMenu";
 import { BackupReminder } from "../account/BackupReminder";
@@ -26,10 +26,13 @@ import { forgetHistories } from "../state/messages";
 import { syncOutbox } from "../state/outbox";
 import { syncPeople, useMyRole, usePeople } from "../state/people";
 import { syncSaved } from "../state/saved";
+import { eraseChannelIds } from "../state/savedChannels";
 import { eraseProfiles } from "../state/savedProfiles";
-import { syncUnread, watchJoined } from "../state/unread";
+import { syncUnread, watchAhead, watchJoined } from "../state/unread";
+import { Boundary } from "../ui/Boundary";
 import { describeError } from "../ui/format";
 import { Shell, Welcome } from "../ui/layout";
+import { lazy } from "../ui/lazy";
 import { Async, Loading } from "../ui/states";
 import { ConnectionNotice } from "./ConnectionNotice";
 import { Destinations, SearchLink } from "./Destinations";
@@ -59,7 +62,7 @@ function start(relayKey: string) {
   if (started) return;
   started = true;
   syncPeople(relayKey);
-  syncChannels();
+  watchAhead(syncChannels());
   onChannels(() => forgetHistories(isUnavailable));
   syncGroups();
   syncUnread(queueAlert);
@@ -106,11 +109,21 @@ function Screens({ channels }: { channels: Channel[] }) {
         </>
       }
       footer={<UserButton />}
+      notices={
+        <>
+          <Boundary fallback={null}>
+            <Alerts />
+          </Boundary>
+          <Boundary fallback={null}>
+            <ConnectionNotice />
+          </Boundary>
+          <HuddleBar />
+          <Boundary fallback={null}>
+            <BackupReminder />
+          </Boundary>
+        </>
+      }
     >
-      <Alerts />
-      <ConnectionNotice />
-      <HuddleBar />
-      <BackupReminder />
       <Switch>
         <Route<{ id: string; thread?: string; message?: string }> path={channelRoute}>
           {({ id, thread, message }) => <ChannelView key={id} id={id} thread={thread} message={message} />}
@@ -153,6 +166,7 @@ function NoAccess({ reason }: { reason: unknown }) {
   useEffect(() => {
     forgetHistories(() => true);
     eraseProfiles();
+    eraseChannelIds();
     freeImages();
   }, []);
   const ended = codeOf(reason) === "credential_ended";

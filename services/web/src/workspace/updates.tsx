@@ -1,15 +1,17 @@
 // An installed app can stay open for weeks, so it looks for a new version whenever it reconnects.
+// Until the user reloads, the old version keeps working with the scripts that it has loaded ahead of time.
 
 import { Button } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
-import { relayUrl, request } from "../relay/http";
-import { onOnline } from "../relay/socket";
+import { preloadScripts } from "../relay/scripts";
+import { isOnline, onOnline } from "../relay/socket";
+import { isOutdated } from "../ui/reload";
+
+/** How long the other scripts leave the network to the first screen, or to catching up. */
+const preloadDelayMs = 15_000;
 
 async function check() {
-  const response = await request(relayUrl(), { headers: { Accept: "text/html" } });
-  // The entry's file name has the hash of all of the app's code.
-  const entry = document.querySelector("script[type=module]")?.getAttribute("src") ?? "";
-  if ((await response.text()).includes(entry)) return;
+  if (!(await isOutdated())) return;
   notifications.show({
     id: "update",
     title: "A new version of Apiary is available.",
@@ -26,6 +28,7 @@ export function watchForUpdates() {
   let connections = 0;
   onOnline(() => {
     connections++;
+    setTimeout(() => isOnline() && preloadScripts().catch(console.warn), preloadDelayMs);
     if (connections > 1) check().catch(console.warn);
   });
 }
