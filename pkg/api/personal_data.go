@@ -18,7 +18,9 @@ var (
 	ErasePerson = operate[PersonRef, Empty]("POST /operator/communities/erasure")
 	// DeleteAccount is ErasePerson for the caller. It requires a signature, or a session from a sign-in in
 	// the last ten minutes. It refuses an owner, and everyone if the setting forbid_vanishing is on.
-	DeleteAccount = define[Empty, Empty](Route{Pattern: "DELETE /api/account", Service: Ingest, Caller: Member})
+	DeleteAccount = define[Empty, Empty](Route{
+		Pattern: "DELETE /api/account", Service: Ingest, Caller: Member, RateLimit: SignInAttempts,
+	})
 )
 
 // Operations that export a person's data. Each call is audited.

@@ -284,6 +284,10 @@ func deletesOwnAccount(co *company) {
 	}
 	_, err := co.trySession("bob")
 	require.ErrorContains(co, err, "banned")
+
+	_, err = co.as(co.owner).Publish(co.Context(), sdk.Unban(co.key("ada").PubKey(), ""))
+	require.NoError(co, err)
+	require.Error(co, co.enter(co.key("ada")), "lifting the ban must not make an erased key a member again")
 }
 
 func guardsAccountDeletion(co *company) {

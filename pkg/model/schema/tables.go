@@ -126,7 +126,7 @@ var tables = []Table{
 	{Name: "ingest.tombstones", NoFence: underLock},
 	{Name: "ingest.address_tombstones", NoFence: underLock},
 	{Name: "ingest.vanished", NoFence: underLock},
-	{Name: "ingest.erasures", NoFence: underLock},
+	{Name: "ingest.erasures", NoFence: underLock + "; a lost advance of the search only repeats a page"},
 	{Name: "ingest.imported_records", NoFence: underLock},
 	{Name: "ingest.reactions", NoFence: underLock},
 	{Name: "ingest.replies", NoFence: underLock},

@@ -1,16 +1,16 @@
--- The account of the person in community $1 whose current key is $2, and whose keys are $3. It must have no secrets.
+-- The account of the person in community $1 whose current key is $2. It must have no secrets. It omits what is
+-- bound to a replaced key, because that can be a thief's account or address.
 SELECT community.uuid::text AS community_id, json_build_object(
     'community', community.name,
     'membership', (
         SELECT json_build_object('role', role, 'since', added_at)
         FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2),
-    'company_accounts', ARRAY(
+    'company_account', (
         SELECT json_build_object('issuer', p.issuer, 'subject', p.subject, 'external_id', p.external_id,
             'name', p.name, 'email', p.verified_email, 'groups', p.groups, 'active', p.active,
             'key_in_escrow', p.escrowed_key IS NOT NULL, 'created_at', p.created_at, 'signed_in_at', p.signed_in_at,
             'scim_user_name', p.user_name, 'scim_attributes', p.scim_attributes)
-        FROM unnest($3::bytea[]) AS k (pubkey) CROSS JOIN LATERAL (
-            SELECT * FROM ingest.people WHERE community_id = $1 AND pubkey = k.pubkey OFFSET 0) AS p),
+        FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2),
     'channels', ARRAY(
         SELECT json_build_object('id', c.h, 'name', c.name, 'type', c.type, 'role', m.role, 'since', m.added_at)
         FROM ingest.channel_members m CROSS JOIN ingest.channels_by_id($1, m.channel_id) AS c
@@ -24,9 +24,8 @@ SELECT community.uuid::text AS community_id, json_build_object(
         SELECT json_build_object('pubkey', encode(a.pubkey, 'hex'), 'name', h.name, 'instructions', h.instructions)
         FROM ingest.agents a LEFT JOIN ingest.hosted_agents_by_pubkey($1, a.pubkey) AS h ON true
         WHERE a.owner = $2 AND a.community_id = $1),
-    'notifications', ARRAY(
+    'notifications', (
         SELECT json_build_object('preferences', n.preferences, 'email', n.email, 'devices', n.devices)
-        FROM unnest($3::bytea[]) AS k (pubkey) CROSS JOIN LATERAL (
-            SELECT * FROM workflow.exported_subscribers WHERE community_id = $1 AND pubkey = k.pubkey OFFSET 0) AS n)
+        FROM workflow.exported_subscribers n WHERE n.community_id = $1 AND n.pubkey = $2)
 )::text AS account
 FROM ingest.communities community WHERE community.id = $1

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/offboarding"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
@@ -177,6 +178,10 @@ func (s *Server) erase(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error 
 		return err
 	}
 	if err := offboarding.Offboard(ctx, tx, keys[0], banReason); err != nil {
+		return err
+	}
+	// The ban would remember the person's channels, and lifting it would put an erased key back into them.
+	if err := membership.Remove(ctx, tx, keys[0]); err != nil {
 		return err
 	}
 	for _, key := range keys {

@@ -32,7 +32,7 @@ type accountRow struct {
 	Account     string
 }
 
-var sqlAccount = stmt.Query3[tenant.ID, nostr.PubKey, [][]byte, accountRow](accountSQL,
+var sqlAccount = stmt.Query2[tenant.ID, nostr.PubKey, accountRow](accountSQL,
 	stmt.Uses("channel_members_pubkey", "group_members_pubkey", "credentials_issuer", "agents_owner", "devices_user"))
 
 type eventsArgs struct {
@@ -66,7 +66,7 @@ SELECT ord, body FROM (
                 ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES)
             ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES
         ) AS q
-        LEFT JOIN ingest.events_by_seq(@community, q.seq) AS e ON `+access.Unexpired("e", access.DatabaseTime)+`
+        LEFT JOIN ingest.events_by_seq(@community, q.seq) AS e ON `+access.Live("@community", "e", access.DatabaseTime)+`
             AND CASE WHEN q.own THEN e.pubkey = @pubkey ELSE e.pubkey <> @pubkey AND `+isAssistantMessage+` END
     ) AS found
 ) AS sized
@@ -77,7 +77,7 @@ func (s *Server) exportAccount(
 	ctx context.Context, c httpapi.Caller, in api.PersonQuery,
 ) (out api.AccountExport, err error) {
 	err = s.export(ctx, c, in, "account", func(r txn.Reader, keys []nostr.PubKey) error {
-		row, err := sqlAccount(r.Community, keys[0], bytesOf(keys)).One(ctx, r.Conn)
+		row, err := sqlAccount(r.Community, keys[0]).One(ctx, r.Conn)
 		out = api.AccountExport{CommunityID: row.CommunityID, Keys: keys, Account: json.RawMessage(row.Account)}
 		return err
 	})

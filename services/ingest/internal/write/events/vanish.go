@@ -73,14 +73,15 @@ SELECT EXISTS (SELECT FROM (
     FROM unnest($2::bytea[]) AS k (pubkey) OFFSET 0) AS v`+whereUnfinished+`)`,
 	stmt.Uses("event_tags_key", "events_author"))
 
-// sqlLatestWrite returns the time $3, or the timestamp of key $2's newest event, mention or upload if that is later.
+// sqlLatestWrite returns the time $3, or the timestamp of key $2's newest event, gift wrap or upload if that is later.
 // A client's clock can be ahead. The upper bits of ord are created_at.
 var sqlLatestWrite = stmt.Query3[tenant.ID, nostr.PubKey, int64, int64](`
 SELECT greatest($3::bigint,
     (SELECT ord >> 30 FROM ingest.events WHERE community_id = $1 AND author_key = ingest.author_key($2)
         ORDER BY ord DESC LIMIT 1),
-    (SELECT ord >> 30 FROM ingest.event_tags
-        WHERE key = ingest.index_key($1, 'p', ingest.tag_key($2)) AND community_id = $1 ORDER BY ord DESC LIMIT 1),
+    (SELECT max(ord >> 30) FROM ingest.event_tags
+        WHERE key = ingest.index_key($1, 'p', ingest.tag_key($2)) AND community_id = $1 AND ord >= $3::bigint << 30
+            AND kind = 1059),
     (SELECT max(signed_at) FROM media.live_uploads WHERE pubkey = $2 AND community_id = $1
         AND uploaded_at > '-infinity'))`, stmt.Uses("events_author", "event_tags_key", "uploads_pubkey"))
 
