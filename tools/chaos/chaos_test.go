@@ -26,7 +26,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// failpointBinaries returns a directory of service binaries in which the gateway and fan-out have
+// failpointBinaries returns a directory of service binaries in which the gateway and fanout have
 // failpoints enabled.
 func failpointBinaries(t *testing.T) (bin string) {
 	t.Helper()

@@ -24,7 +24,7 @@ var forbidden = []struct {
 }{
 	{"services/gateway/cmd/gateway", "github.com/jackc/pgx", "the gateway has no database"},
 	{"services/gateway/cmd/gateway", "github.com/nats-io/nats-server", "only the all-in-one embeds NATS"},
-	{"services/fanout/cmd/fanout", "github.com/jackc/pgx", "fan-out has no database"},
+	{"services/fanout/cmd/fanout", "github.com/jackc/pgx", "fanout has no database"},
 	{"services/search/cmd/search", "github.com/nats-io/nats-server", "only the all-in-one embeds NATS"},
 	{"services/ingest/cmd/ingest", "github.com/nats-io/nats-server", "only the all-in-one embeds NATS"},
 	{"services/fanout/cmd/fanout", "github.com/nats-io/nats-server", "only the all-in-one embeds NATS"},

@@ -106,7 +106,7 @@ func TestCreate_ConcurrentRequestsCreateOnce(t *testing.T) {
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.channel_members`))
 }
 
-// If versions restarted, fan-out would apply the deleted channel's cached access to the new one.
+// If versions restarted, fanout would apply the deleted channel's cached access to the new one.
 func TestCreate_ReusedIDGetsHigherACLVersion(t *testing.T) {
 	h := newChannelFixture(t)
 	for range 3 {

@@ -11,7 +11,7 @@ import (
 const maxExamples = 5
 
 const (
-	// recoveryTime is how long a fault may affect the cluster after it ends. A fan-out kill within
+	// recoveryTime is how long a fault may affect the cluster after it ends. A fanout kill within
 	// that time is not isolated.
 	recoveryTime = 5 * time.Second
 	// Events acknowledged within margin of the next fault may be delayed by that fault.
@@ -37,7 +37,7 @@ type Report struct {
 	UnexplainedCloses int
 	// Restarts counts connections closed by an announced gateway restart.
 	Restarts int
-	// Pauses has one value per subscription and isolated fan-out kill.
+	// Pauses has one value per subscription and isolated fanout kill.
 	Pauses []time.Duration
 	// Longest is the longest pause from any cause, and LongestDetail describes it.
 	Longest       time.Duration
@@ -251,7 +251,7 @@ func (c *check) describeDelivery(s *Subscription, event int, arrived time.Durati
 
 type span struct{ from, until time.Duration }
 
-// isolatedKills returns one span per fan-out kill that occurred in an otherwise healthy cluster.
+// isolatedKills returns one span per fanout kill that occurred in an otherwise healthy cluster.
 // Each span ends shortly before the next fault.
 func (c *check) isolatedKills() []span {
 	var spans []span

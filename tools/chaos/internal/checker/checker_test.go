@@ -343,7 +343,7 @@ func TestCheck_Pauses(t *testing.T) {
 	other := s.period(sometimes, 1)
 	s.addFault(Kill, "ingest-1", -1, -0.5)
 	s.event(1, "lobby", 3, 3)
-	always.Event(id(1), sec(4)) // before any fan-out kill
+	always.Event(id(1), sec(4)) // before any fanout kill
 	s.event(2, "lobby", 4.8, 4.9)
 	s.addFault(Kill, "fanout-2", 5, 5)
 	always.Event(id(2), sec(5.5)) // only the 0.5 s after the kill counts

@@ -49,6 +49,6 @@
 // # Pauses
 //
 // A pause is the time from an event's OK to its first arrival, for a reader who always had access.
-// Pauses are reported but are not violations. For each fan-out kill that no other fault overlaps,
+// Pauses are reported but are not violations. For each fanout kill that no other fault overlaps,
 // the checker records each subscription's longest pause, counting only time after the kill.
 package checker

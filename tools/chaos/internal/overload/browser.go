@@ -46,7 +46,7 @@ type browser struct {
 // startBrowser runs the script in dir, against the balancer at addr.
 func startBrowser(ctx context.Context, dir, addr string) (*browser, error) {
 	var people []map[string]string
-	for i, name := range []string{"Bystander", "Displaced", "Newcomer"} {
+	for i, name := range []string{"Bystander", "Displaced", "Connecting"} {
 		key := sim.NewKey()
 		if err := joinLobby(ctx, client.Config{URL: "ws://localhost", Addr: addr, Key: key}, name, i == 0); err != nil {
 			return nil, fmt.Errorf("prepare the browser's users: %w", err)

@@ -78,16 +78,16 @@ try {
   await post(bystander);
   await shown(displaced, posted[0]).waitFor();
   const posting = setInterval(() => post(bystander).catch((error) => errors.push(error.message)), postIntervalMs);
-  let newcomer;
+  let connecting;
   const commands = {
     ready: () => 0,
     recover: () => countMissing(displaced),
     arrive: () => {
-      newcomer = sleep(postIntervalMs).then(() => open(people[2], "survivor"));
+      connecting = sleep(postIntervalMs).then(() => open(people[2], "survivor"));
       return 0;
     },
     finish: async () => {
-      const missing = await Promise.all([displaced, await newcomer].map(countMissing));
+      const missing = await Promise.all([displaced, await connecting].map(countMissing));
       return missing[0] + missing[1];
     },
   };

@@ -62,8 +62,8 @@ type requests struct{ total, failed, shed int64 }
 
 func countBystanderRequests(ops report.Ops) (n requests) {
 	for name, op := range ops {
-		isNewcomer := strings.HasPrefix(name, fleet.DisplacedPrefix) || strings.HasPrefix(name, fleet.VisitorPrefix)
-		if !isNewcomer && name != report.OpLag && name != fleet.OpDeliver {
+		isConnecting := strings.HasPrefix(name, fleet.DisplacedPrefix) || strings.HasPrefix(name, fleet.VisitorPrefix)
+		if !isConnecting && name != report.OpLag && name != fleet.OpDeliver {
 			n.total += op.Count
 			n.failed += op.Errors + op.Throttled - op.Shed
 			n.shed += op.Shed

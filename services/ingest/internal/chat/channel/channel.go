@@ -190,7 +190,7 @@ func updateState(tx *txn.Tx, ch *Channel) {
 	}
 }
 
-// bumpACL increments the channel's ACL version after a change of the channel itself, which makes fan-out
+// bumpACL increments the channel's ACL version after a change of the channel itself, which makes fanout
 // recheck access before it delivers later events.
 func bumpACL(ctx context.Context, tx *txn.Tx, ch *Channel) error {
 	if err := sqlBumpACL(tx.Community, ch.ID).Scan(ctx, tx.Conn, &ch.aclVersion); err != nil {

@@ -56,7 +56,7 @@ func deleteChannel(ctx context.Context, tx *txn.Tx, d *Delete) (policy.Verdict, 
 
 // destroy deletes a channel and tells its members.
 func destroy(ctx context.Context, tx *txn.Tx, ch *Channel) error {
-	// Fan-out must not deliver this transaction's events based on access that it cached earlier.
+	// Fanout must not deliver this transaction's events based on access that it cached earlier.
 	if err := bumpACL(ctx, tx, ch); err != nil {
 		return err
 	}

@@ -392,7 +392,7 @@ func (ch *Channel) record(ctx context.Context, tx *txn.Tx, changes []changedMemb
 	return err
 }
 
-// recordChanges raises the ACL version of each affected channel, which makes fan-out recheck the access of
+// recordChanges raises the ACL version of each affected channel, which makes fanout recheck the access of
 // the changed keys. Successive changes in a Tx share a version. It makes the member lists due that show a
 // change, and returns the channels' IDs by database key.
 func recordChanges(ctx context.Context, tx *txn.Tx, changes []changedMember) (map[int64]string, error) {

@@ -43,7 +43,7 @@ type AccessChange struct {
 }
 
 // BumpACL increments the community's ACL version, at most once per Tx. Later events carry the new
-// version, which makes fan-out recheck access before delivering them.
+// version, which makes fanout recheck access before delivering them.
 //
 // Without keys, it rechecks everybody. Otherwise it rechecks the keys of all calls in the Tx, their
 // agents and the keys passed to Revoke, so those must be the only ones whose access the Tx changes.
@@ -69,13 +69,13 @@ func (tx *Tx) BumpACL(ctx context.Context, keys ...nostr.PubKey) error {
 }
 
 // NameKeys states that a channel's ACL version differs from the version before it only in the
-// membership of keys, so that fan-out rechecks no others. The caller must have just incremented the
-// version, unless it is the NamedVersion, and must list agents too. Without the call, fan-out rechecks
+// membership of keys, so that fanout rechecks no others. The caller must have just incremented the
+// version, unless it is the NamedVersion, and must list agents too. Without the call, fanout rechecks
 // everybody.
 func (tx *Tx) NameKeys(channel int64, version uint64, keys ...nostr.PubKey) {
 	change := &tx.Effects.Access
 	named := &busv1.AccessChange{ChannelId: channel, AclVersion: version, Pubkeys: keyBytes(keys)}
-	// Fan-out believes the first announcement of a version, so there must be only one.
+	// Fanout believes the first announcement of a version, so there must be only one.
 	i := slices.IndexFunc(change.named, func(c *busv1.AccessChange) bool {
 		return c.GetChannelId() == channel && c.GetAclVersion() == version
 	})
