@@ -32,7 +32,7 @@ type LogBatch struct {
 	// after is the exclusive start of the range. It is unset if the envelopes did not fit in a
 	// message, so the receiver must read the log.
 	After *v1.Position `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
-	// upto is the inclusive end. Its history also applies to the seq of each envelope.
+	// upto is the inclusive end. Its epoch also applies to the seq of each envelope.
 	Upto *v1.Position `protobuf:"bytes,2,opt,name=upto,proto3" json:"upto,omitempty"`
 	// envelopes holds the entries to deliver, in seq order. Other entries, such as imported events,
 	// are left out, so the list can be empty. Channel state events (kind.State) appear once, although
@@ -107,8 +107,8 @@ func (x *LogBatch) GetAccessChanges() []*AccessChange {
 // version without an AccessChange concerns every key. See package aclchange.
 type AccessChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// history_id is the database history that the version belongs to.
-	Epoch int64 `protobuf:"fixed64,1,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
+	// epoch is the database epoch that the version belongs to.
+	Epoch int64 `protobuf:"fixed64,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// channel_id is the surrogate key of the channel, or 0 for a version of the community.
 	ChannelId int64 `protobuf:"varint,2,opt,name=channel_id,json=channelId,proto3" json:"channel_id,omitempty"`
 	// acl_version is the new version.
@@ -607,10 +607,9 @@ const file_apiary_bus_v1_bus_proto_rawDesc = "" +
 	"\x05after\x18\x01 \x01(\v2\x1a.apiary.common.v1.PositionR\x05after\x12.\n" +
 	"\x04upto\x18\x02 \x01(\v2\x1a.apiary.common.v1.PositionR\x04upto\x128\n" +
 	"\tenvelopes\x18\x03 \x03(\v2\x1a.apiary.common.v1.EnvelopeR\tenvelopes\x12B\n" +
-	"\x0eaccess_changes\x18\x04 \x03(\v2\x1b.apiary.bus.v1.AccessChangeR\raccessChanges\"\x87\x01\n" +
-	"\fAccessChange\x12\x1d\n" +
-	"\n" +
-	"history_id\x18\x01 \x01(\x10R\thistoryId\x12\x1d\n" +
+	"\x0eaccess_changes\x18\x04 \x03(\v2\x1b.apiary.bus.v1.AccessChangeR\raccessChanges\"~\n" +
+	"\fAccessChange\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x10R\x05epoch\x12\x1d\n" +
 	"\n" +
 	"channel_id\x18\x02 \x01(\x03R\tchannelId\x12\x1f\n" +
 	"\vacl_version\x18\x03 \x01(\x04R\n" +

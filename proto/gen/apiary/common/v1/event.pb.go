@@ -63,9 +63,9 @@ type Header struct {
 	// commit, in Unix microseconds on the database clock; 0 if unknown. Time-limited grants and bans
 	// apply to the event as of this time. See CheckAccessResponse.valid_until.
 	AuthorizedAt int64 `protobuf:"varint,16,opt,name=authorized_at,json=authorizedAt,proto3" json:"authorized_at,omitempty"`
-	// The database history that the ACL versions belong to. It changes when Postgres restarts, fails
-	// over or is restored. Versions from different histories are not comparable.
-	Epoch         int64 `protobuf:"fixed64,17,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
+	// The database epoch that the ACL versions belong to. It changes when Postgres restarts, fails
+	// over or is restored. Versions from different epochs are not comparable.
+	Epoch         int64 `protobuf:"fixed64,17,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -311,9 +311,9 @@ func (x *Principal) GetPubkeys() [][]byte {
 // Position is a point in a community's log. Reading continues after it. See package commitlog.
 type Position struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// history is the database history in which seq was assigned. Numbers of different histories are
+	// epoch is the database epoch in which seq was assigned. Numbers of different epochs are
 	// not comparable.
-	Epoch int64 `protobuf:"fixed64,1,opt,name=history,proto3" json:"history,omitempty"`
+	Epoch int64 `protobuf:"fixed64,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// seq is the number of the last entry before this point, or 0 at the start of the log.
 	Seq           int64 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -368,7 +368,7 @@ var File_apiary_common_v1_event_proto protoreflect.FileDescriptor
 
 const file_apiary_common_v1_event_proto_rawDesc = "" +
 	"\n" +
-	"\x1capiary/common/v1/event.proto\x12\x10apiary.common.v1\"\xc7\x03\n" +
+	"\x1capiary/common/v1/event.proto\x12\x10apiary.common.v1\"\xbe\x03\n" +
 	"\x06Header\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\x1d\n" +
@@ -386,16 +386,15 @@ const file_apiary_common_v1_event_proto_rawDesc = "" +
 	"\vtraceparent\x18\f \x01(\tR\vtraceparent\x12\x18\n" +
 	"\asubject\x18\x0e \x01(\fR\asubject\x12\x15\n" +
 	"\x06due_at\x18\x0f \x01(\x03R\x05dueAt\x12#\n" +
-	"\rauthorized_at\x18\x10 \x01(\x03R\fauthorizedAt\x12\x1d\n" +
-	"\n" +
-	"history_id\x18\x11 \x01(\x10R\thistoryId\"N\n" +
+	"\rauthorized_at\x18\x10 \x01(\x03R\fauthorizedAt\x12\x14\n" +
+	"\x05epoch\x18\x11 \x01(\x10R\x05epoch\"N\n" +
 	"\bEnvelope\x120\n" +
 	"\x06header\x18\x01 \x01(\v2\x18.apiary.common.v1.HeaderR\x06header\x12\x10\n" +
 	"\x03raw\x18\x02 \x01(\fR\x03raw\"%\n" +
 	"\tPrincipal\x12\x18\n" +
-	"\apubkeys\x18\x01 \x03(\fR\apubkeys\"6\n" +
-	"\bPosition\x12\x18\n" +
-	"\ahistory\x18\x01 \x01(\x10R\ahistory\x12\x10\n" +
+	"\apubkeys\x18\x01 \x03(\fR\apubkeys\"2\n" +
+	"\bPosition\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x10R\x05epoch\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x03R\x03seqBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/common/v1;commonv1b\x06proto3"
 
 var (

@@ -172,9 +172,9 @@ type Subscribe struct {
 	// after is where delivery starts in the community's log. It is required.
 	After *v1.Position `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
 	// readable_channels lists the channels that the principal could read when it subscribed. It grants
-	// nothing. The node reports a denial on one of them as a revocation, and keeps silent about others.
+	// nothing. The replica reports a denial on one of them as a revocation, and keeps silent about others.
 	ReadableChannels []string `protobuf:"bytes,6,rep,name=readable_channels,json=readableChannels,proto3" json:"readable_channels,omitempty"`
-	// moved is true if another node served the subscription before. If it has to catch up, it does not
+	// moved is true if another replica served the subscription before. If it has to catch up, it does not
 	// queue behind new subscriptions.
 	Moved         bool `protobuf:"varint,7,opt,name=moved,proto3" json:"moved,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -352,7 +352,7 @@ func (x *AttachResponse) GetItems() []*Item {
 	return nil
 }
 
-// Item is a message from a node to a gateway.
+// Item is a message from a replica to a gateway.
 type Item struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// item is the payload.
@@ -471,12 +471,12 @@ type Item_Watermark struct {
 }
 
 type Item_Lost struct {
-	// lost reports subscriptions that the node has dropped.
+	// lost reports subscriptions that the replica has dropped.
 	Lost *Lost `protobuf:"bytes,4,opt,name=lost,proto3,oneof"`
 }
 
 type Item_Bus struct {
-	// bus reports the node's connectivity to NATS.
+	// bus reports the replica's connectivity to NATS.
 	Bus *Bus `protobuf:"bytes,5,opt,name=bus,proto3,oneof"`
 }
 
@@ -544,8 +544,8 @@ type Delivery struct {
 	Handles []uint64 `protobuf:"varint,1,rep,packed,name=handles,proto3" json:"handles,omitempty"`
 	// envelope is the event.
 	Envelope *v1.Envelope `protobuf:"bytes,2,opt,name=envelope,proto3" json:"envelope,omitempty"`
-	// history and the header's seq form the event's position, unless the event is ephemeral.
-	Epoch         int64 `protobuf:"fixed64,3,opt,name=history,proto3" json:"history,omitempty"`
+	// epoch and the header's seq form the event's position, unless the event is ephemeral.
+	Epoch         int64 `protobuf:"fixed64,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -607,7 +607,7 @@ type Watermark struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// community is the tenant.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// position is the last entry that the node has processed.
+	// position is the last entry that the replica has processed.
 	Position *v1.Position `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	// caught_up lists the handles that have just caught up. Each is listed once. Until then, a handle's
 	// position is that of its own last delivery.
@@ -667,14 +667,14 @@ func (x *Watermark) GetCaughtUp() []uint64 {
 	return nil
 }
 
-// Lost reports that the node has dropped subscriptions. Depending on the reason, the gateway
+// Lost reports that the replica has dropped subscriptions. Depending on the reason, the gateway
 // resumes them from their last known position or closes them.
 type Lost struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// handles are the subscriptions affected.
 	Handles []uint64 `protobuf:"varint,1,rep,packed,name=handles,proto3" json:"handles,omitempty"`
 	// reason is one of:
-	//   - OVERLOADED: retry, preferably on another node.
+	//   - OVERLOADED: retry, preferably on another replica.
 	//   - NOT_FOUND: the log does not know the position.
 	//   - INVALID: the request was malformed.
 	//   - BLOCKED: the principal's access to a channel was revoked.
@@ -737,12 +737,12 @@ func (x *Lost) GetMessage() string {
 	return ""
 }
 
-// Bus reports whether the node can reach NATS. The node sends it when the stream opens, and
+// Bus reports whether the replica can reach NATS. The replica sends it when the stream opens, and
 // whenever the status changes. Without NATS, stored events are delayed and
-// ephemeral ones are lost, so the gateway prefers another node.
+// ephemeral ones are lost, so the gateway prefers another replica.
 type Bus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// unavailable is true if NATS has not responded to the node within the timeout.
+	// unavailable is true if NATS has not responded to the replica within the timeout.
 	Unavailable   bool `protobuf:"varint,1,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -816,11 +816,11 @@ const file_apiary_fanout_v1_fanout_proto_rawDesc = "" +
 	"\x03bus\x18\x05 \x01(\v2\x15.apiary.fanout.v1.BusH\x00R\x03busB\x06\n" +
 	"\x04item\"\"\n" +
 	"\bAttached\x12\x16\n" +
-	"\x06handle\x18\x01 \x01(\x04R\x06handle\"v\n" +
+	"\x06handle\x18\x01 \x01(\x04R\x06handle\"r\n" +
 	"\bDelivery\x12\x18\n" +
 	"\ahandles\x18\x01 \x03(\x04R\ahandles\x126\n" +
-	"\benvelope\x18\x02 \x01(\v2\x1a.apiary.common.v1.EnvelopeR\benvelope\x12\x18\n" +
-	"\ahistory\x18\x03 \x01(\x10R\ahistory\"~\n" +
+	"\benvelope\x18\x02 \x01(\v2\x1a.apiary.common.v1.EnvelopeR\benvelope\x12\x14\n" +
+	"\x05epoch\x18\x03 \x01(\x10R\x05epoch\"~\n" +
 	"\tWatermark\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x126\n" +
 	"\bposition\x18\x02 \x01(\v2\x1a.apiary.common.v1.PositionR\bposition\x12\x1b\n" +

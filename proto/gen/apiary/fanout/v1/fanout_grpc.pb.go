@@ -28,10 +28,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// FanoutService matches events against live subscriptions. Any node can serve any community.
+// FanoutService matches events against live subscriptions. Any replica can serve any community.
 type FanoutServiceClient interface {
-	// Attach opens a long-lived stream from a gateway to a node. Subscriptions are scoped to the
-	// stream: the node removes all of them when it ends.
+	// Attach opens a long-lived stream from a gateway to a replica. Subscriptions are scoped to the
+	// stream: the replica removes all of them when it ends.
 	Attach(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[AttachRequest, AttachResponse], error)
 }
 
@@ -60,10 +60,10 @@ type FanoutService_AttachClient = grpc.BidiStreamingClient[AttachRequest, Attach
 // All implementations must embed UnimplementedFanoutServiceServer
 // for forward compatibility.
 //
-// FanoutService matches events against live subscriptions. Any node can serve any community.
+// FanoutService matches events against live subscriptions. Any replica can serve any community.
 type FanoutServiceServer interface {
-	// Attach opens a long-lived stream from a gateway to a node. Subscriptions are scoped to the
-	// stream: the node removes all of them when it ends.
+	// Attach opens a long-lived stream from a gateway to a replica. Subscriptions are scoped to the
+	// stream: the replica removes all of them when it ends.
 	Attach(grpc.BidiStreamingServer[AttachRequest, AttachResponse]) error
 	mustEmbedUnimplementedFanoutServiceServer()
 }

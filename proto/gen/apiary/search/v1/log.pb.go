@@ -175,7 +175,7 @@ type ReadLogResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// batch omits what must no longer be delivered: events that were deleted, replaced, expired or
 	// imported, and those of vanished authors and deleted channels. Its headers have the current ACL
-	// versions, history and time.
+	// versions, epoch and time.
 	Batch *v11.LogBatch `protobuf:"bytes,1,opt,name=batch,proto3" json:"batch,omitempty"`
 	// more is true if the log continues after the batch.
 	More          bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`

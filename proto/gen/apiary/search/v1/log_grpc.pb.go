@@ -28,7 +28,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // LogService reads the communities' logs from the primary database. It returns events without
-// access checks, so only fan-out may call it.
+// access checks, so only fanout may call it.
 type LogServiceClient interface {
 	// ReadHeads returns where logs end. It uses one statement.
 	ReadHeads(ctx context.Context, in *ReadHeadsRequest, opts ...grpc.CallOption) (*ReadHeadsResponse, error)
@@ -70,7 +70,7 @@ func (c *logServiceClient) ReadLog(ctx context.Context, in *ReadLogRequest, opts
 // for forward compatibility.
 //
 // LogService reads the communities' logs from the primary database. It returns events without
-// access checks, so only fan-out may call it.
+// access checks, so only fanout may call it.
 type LogServiceServer interface {
 	// ReadHeads returns where logs end. It uses one statement.
 	ReadHeads(context.Context, *ReadHeadsRequest) (*ReadHeadsResponse, error)

@@ -269,7 +269,7 @@ type QueryRequest struct {
 	// after, if set, resumes a subscription. The query then returns the next page of the events that
 	// were committed after this position and that the filters would match live, in commit order and
 	// under the ordinary access rules. It ignores limits. It fails with NOT_FOUND if the log does not
-	// know the position's history.
+	// know the position's epoch.
 	After *v1.Position `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
 	// channels are the channels of a subscription that follows the query, at most 5,000. See
 	// QueryResponse.readable_channels. A subscription to live events only sends no filters.
@@ -438,7 +438,7 @@ type QueryResponse struct {
 	// it means that position is not yet the end of the log.
 	Truncated bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	// readable_channels is set in the first response. It lists the request's channels that the
-	// principal can read, so that fan-out can later tell a revocation from a hidden channel.
+	// principal can read, so that fanout can later tell a revocation from a hidden channel.
 	ReadableChannels []string `protobuf:"bytes,8,rep,name=readable_channels,json=readableChannels,proto3" json:"readable_channels,omitempty"`
 	// completeness is set in the first response if the request asked for it.
 	Completeness Completeness `protobuf:"varint,9,opt,name=completeness,proto3,enum=apiary.search.v1.Completeness" json:"completeness,omitempty"`
@@ -1363,8 +1363,8 @@ type CheckAccessResponse struct {
 	// an attestation (NIP-OA) or a ban ends. It is exclusive, in Unix microseconds on the database
 	// clock; 0 means no expiry.
 	ValidUntil []int64 `protobuf:"varint,8,rep,packed,name=valid_until,json=validUntil,proto3" json:"valid_until,omitempty"`
-	// The database history that the ACL versions belong to. See Header.history_id.
-	Epoch int64 `protobuf:"fixed64,9,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
+	// The database epoch that the ACL versions belong to. See Header.epoch.
+	Epoch int64 `protobuf:"fixed64,9,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// guests lists the requested keys that are guests. On the global topic, an allowed guest can read
 	// only some events. See package access.
 	Guests []*Guest `protobuf:"bytes,10,rep,name=guests,proto3" json:"guests,omitempty"`
@@ -1373,9 +1373,9 @@ type CheckAccessResponse struct {
 	ChannelId int64 `protobuf:"varint,11,opt,name=channel_id,json=channelId,proto3" json:"channel_id,omitempty"`
 	// lapsed lists the keys in banned whose only obstacle is a lease that has ended.
 	Lapsed [][]byte `protobuf:"bytes,12,rep,name=lapsed,proto3" json:"lapsed,omitempty"`
-	// channel_verdicts has one entry per channel check, in request order. A replica of an earlier
+	// channel_permissions has one entry per channel check, in request order. A replica of an earlier
 	// release leaves it empty.
-	ChannelPermissions []*ChannelPermission `protobuf:"bytes,13,rep,name=channel_verdicts,json=channelVerdicts,proto3" json:"channel_verdicts,omitempty"`
+	ChannelPermissions []*ChannelPermission `protobuf:"bytes,13,rep,name=channel_permissions,json=channelPermissions,proto3" json:"channel_permissions,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1719,8 +1719,8 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x0echannel_checks\x18\b \x03(\v2\x1e.apiary.search.v1.ChannelCheckR\rchannelChecks\":\n" +
 	"\fChannelCheck\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\rR\x03key\"j\n" +
-	"\x0eChannelVerdict\x12\x18\n" +
+	"\x03key\x18\x02 \x01(\rR\x03key\"m\n" +
+	"\x11ChannelPermission\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x1d\n" +
 	"\n" +
 	"channel_id\x18\x02 \x01(\x03R\tchannelId\x12\x1f\n" +
@@ -1735,15 +1735,14 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x06agents\x18\x06 \x03(\v2\x17.apiary.search.v1.AgentR\x06agents\x12.\n" +
 	"\x13community_not_found\x18\a \x01(\bR\x11communityNotFound\x12\x1f\n" +
 	"\vvalid_until\x18\b \x03(\x03R\n" +
-	"validUntil\x12\x1d\n" +
-	"\n" +
-	"history_id\x18\t \x01(\x10R\thistoryId\x12/\n" +
+	"validUntil\x12\x14\n" +
+	"\x05epoch\x18\t \x01(\x10R\x05epoch\x12/\n" +
 	"\x06guests\x18\n" +
 	" \x03(\v2\x17.apiary.search.v1.GuestR\x06guests\x12\x1d\n" +
 	"\n" +
 	"channel_id\x18\v \x01(\x03R\tchannelId\x12\x16\n" +
-	"\x06lapsed\x18\f \x03(\fR\x06lapsed\x12K\n" +
-	"\x10channel_verdicts\x18\r \x03(\v2 .apiary.search.v1.ChannelVerdictR\x0fchannelVerdicts\"5\n" +
+	"\x06lapsed\x18\f \x03(\fR\x06lapsed\x12T\n" +
+	"\x13channel_permissions\x18\r \x03(\v2#.apiary.search.v1.ChannelPermissionR\x12channelPermissions\"5\n" +
 	"\x05Guest\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
 	"\x05peers\x18\x02 \x03(\fR\x05peers\"W\n" +
@@ -1832,7 +1831,7 @@ var file_apiary_search_v1_search_proto_depIdxs = []int32{
 	15, // 13: apiary.search.v1.CheckAccessRequest.channel_checks:type_name -> apiary.search.v1.ChannelCheck
 	19, // 14: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
 	18, // 15: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
-	16, // 16: apiary.search.v1.CheckAccessResponse.channel_verdicts:type_name -> apiary.search.v1.ChannelPermission
+	16, // 16: apiary.search.v1.CheckAccessResponse.channel_permissions:type_name -> apiary.search.v1.ChannelPermission
 	1,  // 17: apiary.search.v1.SearchService.RunQueries:input_type -> apiary.search.v1.RunQueriesRequest
 	24, // 18: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
 	25, // 19: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
