@@ -140,22 +140,29 @@ type Turn struct {
 	WorkedSeconds int32 `json:"worked_seconds,omitempty"`
 	// Continues is true if the agent has worked in this conversation before.
 	Continues bool `json:"continues,omitempty"`
-	// Corrects is true if the prompt interrupted the conversation's previous turn.
+	// Corrects is true if the prompt arrived during the asker's previous turn in the conversation. That turn
+	// may have yielded to it.
 	Corrects bool `json:"corrects,omitempty"`
+	// MayPush is true if both the asker and the agent could push to the repositories of Channel when the turn
+	// started. The relay checks each push again.
+	MayPush bool `json:"may_push,omitempty"`
 	// Branch is the short name of the only branch that the credential can push.
 	Branch string `json:"branch"`
 	// Repositories lists the repositories that the credential can clone, up to 50. Those of Channel come first.
 	Repositories []TurnRepository `json:"repositories,omitempty"`
 }
 
-// Sources identifies all that the turn can read. If one of an earlier turn's sources is missing, a harness must
-// discard what it has kept of the conversation.
-func (t *Turn) Sources() []string {
-	sources := slices.Clone(t.Channels)
+// Authority identifies everything on the relay that the turn can read or push to. A harness must not give a
+// turn the files of a turn that had another asker or another authority.
+func (t *Turn) Authority() []string {
+	entries := slices.Clone(t.Channels)
 	for _, r := range t.Repositories {
-		sources = append(sources, "repository "+r.Name)
+		entries = append(entries, "repository "+r.Name)
+		if r.MayPush {
+			entries = append(entries, "push "+r.Name)
+		}
 	}
-	return sources
+	return entries
 }
 
 // TurnRepository is a Git repository that a turn can clone.
@@ -167,6 +174,8 @@ type TurnRepository struct {
 	DefaultBranch string `json:"default_branch"`
 	// HasBranch is true if the turn's branch exists in the repository.
 	HasBranch bool `json:"has_branch,omitempty"`
+	// MayPush is like Turn.MayPush, for the repository's channel.
+	MayPush bool `json:"may_push,omitempty"`
 	// Trusted is true if Owner is the agent's owner, the asker, or an admin of the repository's channel or of the
 	// community. Any member can create a repository, so a harness must not apply another one's settings by itself.
 	Trusted bool `json:"trusted,omitempty"`
@@ -230,6 +239,9 @@ type TurnOrder struct {
 	// Waiting is true while one of the turn's approvals is pending. The approval's deadline then replaces any
 	// timeout of the harness.
 	Waiting bool `json:"waiting,omitempty"`
+	// Yield is true if the asker has sent a newer prompt in the conversation. The harness should let the running
+	// command complete, and then finish the turn with TurnResult.Yielded.
+	Yield bool `json:"yield,omitempty"`
 }
 
 // TurnResult is the outcome of a turn.
@@ -239,6 +251,9 @@ type TurnResult struct {
 	Text string `json:"text"`
 	// Error is set if the turn failed. The relay adds up to 1,000 characters of it to the reply.
 	Error string `json:"error,omitempty"`
+	// Yielded is true if the turn stopped early because of TurnOrder.Yield. The reply then says so and hands
+	// off to no agent, and the turn's pending approvals expire.
+	Yielded bool `json:"yielded,omitempty"`
 	// Progress is the last snapshot, which becomes the turn's record. The default is the snapshot from
 	// the last renewal.
 	Progress TurnProgress `json:"progress,omitzero"`

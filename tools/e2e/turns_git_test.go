@@ -60,6 +60,7 @@ func testTurnChange(t *testing.T, h hosting) {
 	w := newWorkshop(h)
 	turn := h.ask(w.bob, w.agent, "dev")
 	site := api.TurnRepository{Owner: w.site.Owner, Name: "site", Channel: "dev", DefaultBranch: "main", Trusted: true}
+	site.MayPush = true
 	require.Equal(t, []api.TurnRepository{site}, turn.Repositories)
 	w.local.Git(w.remote(turn.Token, "fetch", "main")...)
 	w.local.Git(w.pushFix(turn)...)

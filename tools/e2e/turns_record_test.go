@@ -173,12 +173,15 @@ func testCorrection(t *testing.T, h hosting) {
 	require.False(t, turn.step(failedTest).Stop)
 
 	correction := h.publish(d.bob, turn.message("wait, use staging"))
+	h.ask(d.alice, d.agent, "team") // the relay has now seen the correction
+	require.Equal(t, api.TurnOrder{Yield: true}, turn.step(failedTest))
+	require.NoError(t, errOf(api.FinishTurn.Call(t.Context(), turn.runner, api.TurnResult{Turn: turn.ID, Yielded: true})))
 	next := h.claim(d.agent)
 	require.Equal(t, correction.ID, next.Prompt)
 	require.True(t, next.Corrects)
 	require.Equal(t, turn.Conversation, next.Conversation)
 	require.True(t, turn.step().Stop)
-	notice := h.await(d.bob, "team", nostr.KindChat, "Interrupted")
+	notice := h.await(d.bob, "team", nostr.KindChat, "to read your next message")
 	require.Contains(t, notice.Tags, nostr.Tag{"steps", "stopped", "1", "1"})
 }
 

@@ -25,6 +25,17 @@ async function turn({ params: { sessionId, prompt }, client: peer }) {
     await new Promise((resolve) => (onCancel = resolve))
     return { stopReason: 'cancelled' }
   }
+  if (verb === 'work') {
+    let isCanceled = false
+    onCancel = () => (isCanceled = true)
+    await say('so far')
+    for (let i = 0; !isCanceled; i++) {
+      await update({ sessionUpdate: 'tool_call', toolCallId: `${i}`, title: 'test', status: 'in_progress' })
+      await new Promise((resolve) => setTimeout(resolve, 200))
+      await update({ sessionUpdate: 'tool_call_update', toolCallId: `${i}`, status: 'completed' })
+    }
+    return { stopReason: 'cancelled' }
+  }
   switch (verb) {
     case 'crash':
       process.exit(7)

@@ -136,10 +136,10 @@ test('ACP: an agent answers through the harness', async (t) => {
     assert.match(await w.replyTo(slow), /stopped/i)
   })
   await t.test('a correction', async () => {
-    const slow = await w.mention('wait', [['t', 'again']])
+    const slow = await w.mention('work')
     await w.inThread(progressKind, slow, (e) => e.content.includes('so far'))
     assert.equal(await w.ask('instead', replyTag(slow)), 'echo: instead')
-    assert.match(await w.replyTo(slow), /interrupted/i)
+    assert.match(await w.replyTo(slow), /to read your next message/)
     assert.equal(await w.ask('turns', replyTag(slow)), '3', 'the session must go on')
   })
   await t.test('replacing the token ends the harness', async () => {
@@ -158,7 +158,7 @@ test('ACP: a turn that waits for an approval gives up its slot, and survives a r
   harness.kill()
   await harness.exited
   w.start('--ask', 'never')
-  assert.equal(await w.replyTo(blocked), 'allow_once')
+  assert.match(await w.replyTo(blocked), /^allow_once\s+\(My access has changed/)
 })
 
 test('ACP: a paused turn resumes with the decision about its card', async (t) => {

@@ -19,9 +19,10 @@ const scripts = {
     });
     return `The tool said: ${text}`;
   },
-  ponder(turn) {
+  async ponder(turn) {
     turn.say("Let me think.");
-    return new Promise(() => {});
+    const think = () => new Promise((resolve) => setTimeout(resolve, 500, { ok: true, text: "" }));
+    for (;;) await turn.step("Think", "think", think);
   },
   hurry: () => "Here is the short answer.",
 };

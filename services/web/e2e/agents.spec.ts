@@ -153,7 +153,7 @@ test("an owner goes from the owner link to an approved tool call", async ({ oper
     await openWork(sam, "please ponder");
     await expect(progress(sam)).toContainText("Let me think");
     await say(thread(sam), "wait, please hurry");
-    await expect(thread(sam)).toContainText("Interrupted by your next message.");
+    await expect(thread(sam)).toContainText("I stopped here to read your next message.");
     await expect(message(thread(sam), "the short answer")).toBeVisible();
     await say(thread(sam), "please ponder again");
     await expect(progress(sam)).toContainText("Let me think");

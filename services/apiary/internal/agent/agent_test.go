@@ -4,13 +4,18 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coder/acp-go-sdk"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/acpclient"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/activity"
 )
@@ -39,6 +44,38 @@ func TestPrompt_KillsAgentThatIgnoresCancel(t *testing.T) {
 	status, err := w.container.Wait(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, "signal: killed", status)
+}
+
+func TestUnfinished_NamesACommandThatWasLeftRunning(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("it needs /proc")
+	}
+	cfg := scriptConfig(t, `(tail -f /dev/null >/dev/null &)`)
+	h, err := newTestRunner(t, cfg)
+	require.NoError(t, err)
+	w := startWorkspace(t, h, openThread(t, h.store, "a"))
+	p, _, err := h.launcher.startProgram(t.Context(), w, api.TurnClaim{Turn: &api.Turn{}}, nil)
+	require.NoError(t, err)
+	defer p.Stop()
+	require.Eventually(t, func() bool {
+		return slices.Contains(p.Unfinished(t.Context(), &acpclient.Transcript{}), "tail")
+	}, time.Minute, 10*time.Millisecond)
+}
+
+func TestDescribeMessages_GivesEverythingOrAMark(t *testing.T) {
+	t.Parallel()
+	trace := strings.Repeat("at frame\n", 700) + "Caused by: the disk is full"
+	recent := sdk.Messages{Older: nostr.ID{2}, Messages: []sdk.Message{
+		{ID: nostr.ID{1}, Text: trace}, {ID: nostr.ID{2}, Text: strings.Repeat("old", 20_000)},
+		{ID: nostr.ID{3}, Text: strings.Repeat("new", 20_000) + "!"},
+	}}
+	var out strings.Builder
+	describeMessages(&out, recent, sdk.Event{Event: &nostr.Event{ID: nostr.ID{4}}}, nostr.ID{})
+	require.Contains(t, out.String(), "Caused by: the disk is full")
+	require.Contains(t, out.String(), "new!")
+	require.Contains(t, out.String(), "[Messages before 02000000 are left out.")
+	require.Equal(t, 1, strings.Count(out.String(), "Call read_message"))
 }
 
 func TestCheckBudget_ReportsNewTokensFirst(t *testing.T) {

@@ -83,25 +83,53 @@ git push -q origin HEAD:` + testBranch)
 	require.Equal(t, "review\n"+testBranch+"\n", output)
 }
 
-func TestCheckOut_DownloadsLittleOfALargeRepository(t *testing.T) {
+func TestCheckOut_GivesALargeRepositoryItsFilesAndHistory(t *testing.T) {
 	t.Parallel()
-	const large = "echo rules >AGENTS.md; echo code >main.go; head -c 3000000 /dev/urandom >large\n"
-	f := startTeam(t, large+"git add .; git commit -qm Large; git rm -q large")
-	const deepenCommand = "git remote set-branches origin '*' && git fetch --unshallow"
+	f := startTeam(t, `head -c 12000000 /dev/urandom >old; git add .; git commit -qm Old; git rm -q old
+echo code >main.go; head -c 3000000 /dev/urandom >large`)
 	f.asAnn("git push -q origin HEAD~:refs/heads/release")
-	output, c := runInCheckout(t, f.start(), "a", "ls;"+deepenCommand+" -q; git rev-list --count HEAD origin/release")
-	require.Equal(t, "AGENTS.md\nmain.go\n3\n", output)
-	require.Contains(t, c.checkout.Note, deepenCommand)
+	output, _ := runInCheckout(t, f.start(), "a", "ls; git rev-list --count HEAD origin/release")
+	require.Equal(t, "large\nmain.go\n3\n", output, "the history exceeds the limit of 10 MiB, and need not be downloaded")
+}
 
-	h := startTeam(t, large).start()
-	output, c = runInCheckout(t, h, "a", `ls; test $(du -sk . | cut -f1) -lt 1000
-git sparse-checkout disable; wc -c <large; git commit -q --allow-empty -m Fix; git push -q`)
-	require.Regexp(t, `^AGENTS.md\n *3000000\n\n\nI pushed`, output)
-	require.Contains(t, c.checkout.Note, "git sparse-checkout disable")
-	output, _ = runInCheckout(t, h, "the thread on another harness", `git log -1 --format=%s`)
-	require.Equal(t, "Fix\n", output)
-	level, _ := h.launcher.checkout.Levels.Load(h.launcher.grants[0].URL())
-	require.Equal(t, 2, level, "the next thread must not try the larger clones again")
+func TestCheckOut_StartsAgainAfterASquash(t *testing.T) {
+	t.Parallel()
+	f := startTeam(t, "")
+	h := f.start()
+	const squash = `git fetch -q; git merge -q --squash origin/` + testBranch + `; git commit -qm Squashed
+git push -q origin main :` + testBranch
+	runInCheckout(t, h, "a", `echo >first; git add .; git commit -qm First; git push -q; echo >draft`)
+	f.asAnn(squash)
+	output, w := runInCheckout(t, h, "a", `git add draft; git commit -qm Second; git push -q
+echo >third; git add third; git commit -qm Unpushed`)
+	require.Contains(t, w.checkout.ReplyNote, "started it again")
+	require.Regexp(t, `Second\n draft .*\n 1 file changed`, output)
+
+	f.asAnn(squash)
+	output, _ = runInCheckout(t, h, "a", `git log --format=%s origin/main..`)
+	require.Equal(t, "Unpushed\n", output)
+}
+
+func TestDescribePushes_ListsOnlyTheAgentsChange(t *testing.T) {
+	t.Parallel()
+	f := startTeam(t, "")
+	f.asAnn("echo >theirs; git add .; git commit -qm Dev; git push -q origin HEAD:refs/heads/dev")
+	output, _ := runInCheckout(t, f.start(), "a", `git reset -q --hard origin/dev
+for name in first second; do echo >$name; git add .; git commit -qm Fix; done; git push -q`)
+	require.Regexp(t, `Fix\n first .*\n second .*\n 2 files changed`, output)
+}
+
+func TestHasUnpushedWork_FindsChangesAndCommits(t *testing.T) {
+	t.Parallel()
+	h := startTeam(t, "").start()
+	w := startWorkspace(t, h, openThread(t, h.store, "a"))
+	claim := newTestTurn(t, h).claim
+	require.NoError(t, h.launcher.prepare(t.Context(), w, claim, &h.launcher.repositories(claim.Turn)[0]))
+	for i, script := range []string{"echo >fix", "git add .; git commit -qm Fix", "git push -q"} {
+		_, err := w.container.RunScript(t.Context(), w.checkout.StartDir, nil, script)
+		require.NoError(t, err)
+		require.Equal(t, i < 2, checkout.HasUnpushedWork(t.Context(), w.container), script)
+	}
 }
 
 func TestCheckOut_GivesAProgramThatAsksOnlyTheInstructions(t *testing.T) {
@@ -141,7 +169,9 @@ func TestChooseRepository_IgnoresOneThatAMemberHasPlanted(t *testing.T) {
 	turn := &api.Turn{Fingerprint: testChannel, Repositories: []api.TurnRepository{
 		{Name: "fix"}, {Name: "docs", Trusted: true},
 	}}
-	choose := func() *checkout.Repository { return checkout.Choose(h.launcher.repositories(turn), "", "fix the docs") }
+	choose := func() *checkout.Repository {
+		return checkout.Choose(h.launcher.repositories(turn), "", "", "fix the docs")
+	}
 	require.Equal(t, "shop", choose().Name)
 	turn.Fingerprint = otherChannel
 	require.Equal(t, "docs", choose().Name)

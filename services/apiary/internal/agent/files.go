@@ -20,9 +20,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/acpclient"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/container"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
-	"github.com/apiary-relay/apiary/services/apiary/internal/agent/mask"
 )
 
 const (
@@ -56,6 +56,10 @@ func receiveFiles(
 			imageBudget -= len(data)
 			blocks = append(blocks, acp.ImageBlock(base64.StdEncoding.EncodeToString(data), mimeType))
 		}
+	}
+	if len(attachments) > maxFiles {
+		fmt.Fprintf(&lines, "Only %d of the %d attachments were saved. Call read_file for the others.\n",
+			maxFiles, len(attachments))
 	}
 	return blocks, lines.String()
 }
@@ -99,36 +103,57 @@ func readFile(r io.Reader) ([]byte, error) {
 	return data, err
 }
 
-// sendFiles uploads the images and the regular files in the outbox of c, and attaches them to result.
-func sendFiles(
-	ctx context.Context, relay *sdk.Client, c *container.Container, images []acp.ContentBlockImage,
-	secrets mask.Secrets, result *api.TurnResult,
-) error {
-	attach := func(name string, content io.Reader) error {
-		name = secrets.Apply(name)
-		if len(result.Attachments) == maxFiles {
+// attachment is an uploaded file.
+type attachment struct {
+	name string
+	blob blossom.Descriptor
+}
+
+// attach adds attachments to a reply.
+func attach(result *api.TurnResult, attachments []attachment) {
+	reply := nostr.Event{Content: result.Text}
+	if strings.HasSuffix(reply.Content, "```") && len(attachments) > 0 {
+		reply.Content += "\n"
+	}
+	for _, a := range attachments {
+		sdk.Attach(&reply, a.blob, a.name)
+	}
+	result.Text = reply.Content
+	for _, tag := range reply.Tags {
+		result.Attachments = append(result.Attachments, tag)
+	}
+}
+
+// sendFiles uploads the parts of reply that are not text, and the regular files in the outbox of c. It
+// adds them to t.attachments.
+func (t *turn) sendFiles(ctx context.Context, c *container.Container, reply acpclient.Reply) error {
+	upload := func(name string, content io.Reader) error {
+		name = t.launcher.secrets.Apply(name)
+		if len(t.attachments) == maxFiles {
 			return fmt.Errorf("attach %s: a reply can have %d files", name, maxFiles)
 		}
 		data, err := readFile(content)
 		var blob blossom.Descriptor
 		if err == nil {
-			data = []byte(secrets.Apply(string(data)))
-			blob, err = relay.Upload(ctx, bytes.NewReader(data), int64(len(data)), sdk.UploadOptions{})
+			data = []byte(t.launcher.secrets.Apply(string(data)))
+			blob, err = t.asAgent.Upload(ctx, bytes.NewReader(data), int64(len(data)), sdk.UploadOptions{})
 		}
 		if err != nil {
 			return fmt.Errorf("attach %s: %w", name, err)
 		}
-		reply := nostr.Event{Content: result.Text}
-		sdk.Attach(&reply, blob, name)
-		result.Text = reply.Content
-		result.Attachments = append(result.Attachments, reply.Tags[0])
+		t.attachments = append(t.attachments, attachment{name: name, blob: blob})
 		return nil
 	}
-	for _, image := range images {
-		name := "image." + strings.TrimPrefix(image.MimeType, "image/")
-		if err := attach(name, base64.NewDecoder(base64.StdEncoding, strings.NewReader(image.Data))); err != nil {
+	if reply.Overflow != "" {
+		if err := upload(acpclient.OverflowFile, strings.NewReader(reply.Overflow)); err != nil {
 			return err
 		}
 	}
-	return c.ReadOutbox(ctx, attach)
+	for _, image := range reply.Images {
+		name := "image." + strings.TrimPrefix(image.MimeType, "image/")
+		if err := upload(name, base64.NewDecoder(base64.StdEncoding, strings.NewReader(image.Data))); err != nil {
+			return err
+		}
+	}
+	return c.ReadOutbox(ctx, upload)
 }

@@ -89,6 +89,10 @@ func startRealGitHost(t *testing.T) (cfg Config, refs func() string) {
 	}
 	cfg = startGitHost(t, func(w http.ResponseWriter, r *http.Request) {
 		_, token, _ := r.BasicAuth()
+		if rest, isRenamed := strings.CutPrefix(r.URL.RequestURI(), "/acme/renamed.git/"); isRenamed {
+			http.Redirect(w, r, "/acme/public/"+rest, http.StatusMovedPermanently)
+			return
+		}
 		if (token == testGitToken) == strings.HasPrefix(r.URL.Path, "/acme/public.git/") {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
@@ -145,7 +149,7 @@ for target in HEAD:main HEAD:refs/tags/$AGENT_BRANCH ${own}x :$AGENT_BRANCH "$ow
 done
 if git push https://example.com/acme/public $own; then exit 1; fi
 if git ls-remote git@example.com:acme/payroll; then exit 1; fi
-git ls-remote https://example.com/acme/public
+git clone -q https://example.com/acme/renamed ../renamed; test -e ../renamed/README
 export -p; git config --list; GIT_TRACE_REDACT=0 GIT_TRACE_CURL=1 git fetch`)
 
 	require.Equal(t, before, refs())
@@ -162,8 +166,9 @@ func TestGitHost_BelongsOnlyToTheThreadsOwnChannel(t *testing.T) {
 	t.Parallel()
 	h, err := newTestRunner(t, startGitHost(t, http.NotFound))
 	require.NoError(t, err)
-	require.Equal(t, []string{"remote https://example.com/acme/payroll", "machine"},
-		h.launcher.sources(&api.Turn{Fingerprint: otherChannel}))
+	authority := h.launcher.authority(&api.Turn{Fingerprint: otherChannel})
+	require.Contains(t, authority, "remote https://example.com/acme/payroll")
+	require.NotContains(t, authority, "remote https://example.com/acme/shop")
 	require.Empty(t, h.launcher.grants.For(&api.Turn{Channel: testChannel, Channels: []string{testChannel}}))
 	require.Empty(t, h.launcher.secrets, "a mask would confirm guesses at the token")
 }

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/checkout"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/program"
@@ -84,7 +85,7 @@ func runScript(t *testing.T, h *runner, key, script string) (string, *workspace)
 // runInCheckout is like runScript, with the checkout that a turn gets.
 func runInCheckout(t *testing.T, h *runner, key, script string) (string, *workspace) {
 	t.Helper()
-	repository := checkout.Choose(h.launcher.repositories(newTestTurn(t, h).claim.Turn), "", "")
+	repository := checkout.Choose(h.launcher.repositories(newTestTurn(t, h).claim.Turn), "", "", "")
 	return runWith(t, h, key, repository, "set -e\n"+script)
 }
 
@@ -196,9 +197,9 @@ func TestRunner_KeepsTheProgramFromReadingItsLog(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(output), "got []")
 }
-func openThread(t *testing.T, s threadstore.Store, key string, sources ...string) *threadstore.Dir {
+func openThread(t *testing.T, s threadstore.Store, key string, authority ...string) *threadstore.Dir {
 	t.Helper()
-	dir, err := s.Open(t.Context(), key, sources)
+	dir, err := s.Open(t.Context(), key, nostr.PubKey{}, authority)
 	require.NoError(t, err)
 	t.Cleanup(dir.Close)
 	return dir

@@ -37,7 +37,7 @@ func TestGitIssues_ReadsWhatThePromptDescribes(t *testing.T) {
 	output, _ := runInCheckout(t, h, "a", example+"'?page=2&limit=5'\n! "+example+"/timeline")
 	require.Contains(t, output, `{"title":"/api/v1/repos/acme/site/issues/12?limit=5&page=2"}`)
 	require.Contains(t, output, "A turn can read only its issues")
-	require.Contains(t, h.launcher.sources(&api.Turn{Fingerprint: testChannel}), "issues "+host.URL+"/acme/site")
+	require.Contains(t, h.launcher.authority(&api.Turn{Fingerprint: testChannel}), "issues "+host.URL+"/acme/site")
 }
 
 // The owner approves a command by its text, so "git status" must not run a command of the repository's.

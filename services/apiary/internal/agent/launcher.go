@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 
 	"github.com/coder/acp-go-sdk"
@@ -54,10 +55,10 @@ func newLauncher(cfg Config, owner ownerEnvironment, toRelay http.RoundTripper) 
 		settings: program.Settings{
 			Asks: cfg.asks(), IsSandboxed: cfg.isSandboxed(), AllowProviderTools: cfg.AllowProviderTools, Model: cfg.Model,
 			ModelSettings: program.ModelSettings(owner.all), Variables: owner.variables, Files: owner.files,
+			TurnTimeout: cfg.TurnTimeout,
 		},
 		checkout: checkout.Options{
 			StartsInside: !cfg.asks(), InstructionFiles: program.InstructionFiles(), SkillDirs: program.SkillDirs(),
-			MaxThreadBytes: cfg.MaxThreadBytes, Levels: new(sync.Map),
 		},
 	}
 	if l.settings.Authorities, err = helper.ReadAuthorities(owner.all); err != nil {
@@ -86,6 +87,7 @@ func newLauncher(cfg Config, owner ownerEnvironment, toRelay http.RoundTripper) 
 		return nil, err
 	}
 	l.destinations = to
+	l.settings.Hosts = to.Hosts
 	for _, endpoint := range to.Models {
 		l.settings.Servers = append(l.settings.Servers, endpoint.Server)
 	}
@@ -104,6 +106,8 @@ type workspace struct {
 	proxy     *proxy.Proxy
 	activity  *activity.Log
 	log       *slog.Logger
+	// introduction tells the model where it is working.
+	introduction string
 	// checkout is set by launcher.prepare.
 	checkout checkout.Result
 }
@@ -147,7 +151,14 @@ func (l *launcher) prepare(
 		return err
 	}
 	w.checkout, err = checkout.Run(ctx, c, repository, l.checkout, w.activity)
-	return err
+	if err != nil || !l.program.IsKnown() {
+		return err
+	}
+	// Unlike a prompt, this file remains in the model's context when the program compacts its session.
+	var brief strings.Builder
+	brief.WriteString(l.settings.Files[l.program.BriefFile] + "\n" + w.introduction)
+	l.describeSetting(&brief, w, claim.Turn)
+	return c.Write(ctx, l.program.BriefFile, []byte(brief.String()))
 }
 
 // startProgram prepares the workspace, starts the program and returns the version that it reports. The

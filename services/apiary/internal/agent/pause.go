@@ -17,6 +17,7 @@ const (
 	pausedRenewInterval = 5 * time.Second
 
 	resumeNote = `You were paused while this message waited for your owner's approval. The wait is over, so go on.
+The pause stopped all of your processes.
 A held message was posted if your owner approved it: check before you send it again.
 Repeat any other call that waited with exactly the same arguments, and it gets your owner's decision.
 `
@@ -56,9 +57,12 @@ func (t *turn) runInSlot(
 	ctx context.Context, s *slot, run func(context.Context) (api.TurnResult, error),
 ) (api.TurnResult, error) {
 	defer t.slots.release(s)
+	endWait := t.activity.BeginWait("a free container, because the agent is busy", renewInterval)
 	select {
 	case <-s.granted:
+		endWait()
 	case <-ctx.Done():
+		endWait()
 		return api.TurnResult{}, context.Cause(ctx)
 	}
 	t.held.Store(s)

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/acpclient"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/activity"
 )
 
 // busyTurn has a program that never ends by itself. Its turn renews like a real one.
@@ -29,7 +30,7 @@ func startBusyTurn(ctx context.Context, s *slots, asker byte, isWaiting bool) *b
 	b := &busyTurn{done: make(chan error, 1), turn: &turn{
 		timeout: time.Minute, log: discard, slots: s,
 		claim:      api.TurnClaim{Turn: &api.Turn{Asker: nostr.PubKey{asker}, Shared: true}},
-		transcript: &acpclient.Transcript{}, fail: fail, decided: make(chan struct{}),
+		transcript: &acpclient.Transcript{}, activity: new(activity.Log), fail: fail, decided: make(chan struct{}),
 	}}
 	b.isWaiting.Store(isWaiting)
 	first := s.request(b.claim.Turn, true)

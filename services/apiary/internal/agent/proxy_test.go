@@ -58,7 +58,7 @@ func TestProxy_ConnectsOnlyToTheEntryThatMatched(t *testing.T) {
 		require.Contains(t, status, "HTTP/1.1 40", line)
 	}
 	require.Empty(t, targets)
-	require.Equal(t, `Blocked a connection to "***.example". The agent's owner can allow it with --allow-host.`,
+	require.Equal(t, `Blocked a connection to "***.example", which is not an allowed host.`,
 		running.activity.Steps()[0].Title)
 
 	_, response := send(t, p, address, "CONNECT github.example:443", "")

@@ -6,18 +6,22 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/acpclient"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/activity"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/checkout"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/container"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/engine"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/modelapi"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/proxy"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/threadstore"
 )
@@ -28,8 +32,8 @@ const (
 
 	// releaseTimeout limits the requests with which a harness hands back a turn while it shuts down.
 	releaseTimeout = 5 * time.Second
-
-	startedOver = "\n\n(My earlier session is not available, so I continued from this conversation and its branch.)"
+	// uploadTimeout limits the upload of a turn's files, which continues after a failure.
+	uploadTimeout = 5 * time.Minute
 
 	lostContainer = "The turn's container was stopped from outside, or its connection was lost"
 )
@@ -72,6 +76,10 @@ type turn struct {
 	clock     stopwatch
 	wasPaused bool
 	approvals approvals
+
+	// notes and attachments are added to the reply. They accumulate across pauses.
+	notes       []string
+	attachments []attachment
 }
 
 // answer runs the turn and reports its outcome. If ctx is canceled, or the lease or the container is lost,
@@ -143,11 +151,19 @@ func (t *turn) release(ctx context.Context) {
 }
 
 func (t *turn) finish(ctx context.Context, result api.TurnResult, failure error) {
+	trouble := t.activity.ReportModelTrouble()
 	if failure != nil {
 		t.log.WarnContext(ctx, "turn failed", slog.Any("error", failure))
 		result.Error = fmt.Sprintf("%.500s", t.launcher.secrets.Apply(describeFailure(failure)))
-	} else if result.Text == "" {
+		if trouble != "" {
+			result.Error += ". " + trouble
+		}
+	} else if result.Text == "" && len(t.attachments) == 0 && !result.Yielded {
 		result.Text = "I finished without a response."
+	}
+	attach(&result, t.attachments)
+	if len(t.notes) > 0 {
+		result.Text += "\n\n(" + strings.Join(t.notes, " ") + ")"
 	}
 	result.Text += explainLostGrants(t.launcher.grants, t.claim.Turn)
 	used := t.activity.Tokens()
@@ -167,6 +183,13 @@ func (t *turn) finish(ctx context.Context, result api.TurnResult, failure error)
 		return
 	}
 	t.log.InfoContext(ctx, "turn finished", slog.Int64("tokens", result.InputTokens+result.OutputTokens))
+}
+
+// addNote adds a remark to the reply, once. The model also receives the notes that precede its prompt.
+func (t *turn) addNote(note string) {
+	if note != "" && !slices.Contains(t.notes, note) {
+		t.notes = append(t.notes, note)
+	}
 }
 
 // describeFailure returns a text for the thread, whose readers need not know the cluster.
@@ -193,6 +216,7 @@ func (t *turn) keepLease(ctx context.Context) error {
 		case order.Stop:
 			return errStopped
 		}
+		t.transcript.SetYield(order.Yield)
 		interval = t.tick(time.Since(renewed), order.Waiting)
 		renewed = time.Now()
 		t.reported.Store(renewal.Tokens)
@@ -250,14 +274,18 @@ func (t *turn) authority() proxy.Turn {
 // run works in a new container, with the thread's files. The result may be partial if there is an error.
 func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 	claimed := t.claim.Turn
-	dir, err := t.store.Open(ctx, t.claim.Agent.String()+claimed.Conversation, t.launcher.sources(claimed))
+	thread := t.claim.Agent.String() + claimed.Conversation
+	dir, err := t.store.Open(ctx, thread, claimed.Asker, t.launcher.authority(claimed))
 	if err != nil {
 		return api.TurnResult{}, fmt.Errorf("open the thread's directory: %w", err)
 	}
 	defer dir.Close()
-	dir.Asker = claimed.Asker
+	dir.Asker = cmp.Or(claimed.Person, claimed.Asker) // a relay of 0.5.0 sends no Person
+	shared := t.describeFiles(dir)
+	authority := t.authority()
+	authority.BlockTypes = modelapi.NewBlockTypes(dir.BlockTypes)
 	begun := time.Now()
-	w, err := t.launcher.start(ctx, claimed.ID, dir, t.authority())
+	w, err := t.launcher.start(ctx, claimed.ID, dir, authority)
 	if err != nil {
 		t.metrics.failures.Add(ctx, 1)
 		return api.TurnResult{}, fmt.Errorf("start agent: %w", err)
@@ -268,17 +296,32 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 	if err != nil {
 		return api.TurnResult{}, fmt.Errorf("read the prompt: %w", err)
 	}
+	channel, err := t.asAgent.Channel(ctx, claimed.Channel)
+	if err != nil {
+		return api.TurnResult{}, fmt.Errorf("read the channel: %w", err)
+	}
 	text := strings.ReplaceAll(message.Content, "@"+t.claim.Name, "") // the name can have several words
-	repository := checkout.Choose(t.launcher.repositories(claimed), dir.Repository, text)
+	repository := checkout.Choose(t.launcher.repositories(claimed), dir.Repository, shared, text)
 	if repository != nil {
 		dir.Repository = repository.URL
 	}
+	w.introduction = fmt.Sprintf(introduction, t.claim.Name, channel.Name, channel.ID, w.container.Path(helper.OutboxDir),
+		w.container.Path(helper.WorkDir), w.container.Path(backgroundFile))
 	p, _, err := t.launcher.startProgram(ctx, w, t.claim, repository)
 	if err != nil {
 		return api.TurnResult{}, fmt.Errorf("start agent: %w", w.container.Explain(ctx, err))
 	}
+	t.addNote(w.checkout.ReplyNote)
 	err = t.converse(ctx, w, p, dir, message)
+	if err == nil || errors.Is(err, acpclient.ErrYielded) {
+		t.addNote(describeUnfinished(p.Unfinished(ctx, t.transcript)))
+	}
 	p.Stop()
+	dir.BlockTypes = authority.BlockTypes.List()
+	if err != nil && w.proxy.RefusedConversation() { // otherwise every later turn would send the same request
+		dir.Session = ""
+		t.addNote("My next turn here will start a new session, with the same files.")
+	}
 	return t.collect(ctx, w.container, dir, err)
 }
 
@@ -288,38 +331,64 @@ func (t *turn) converse(
 ) error {
 	cwd := w.container.Path(w.checkout.StartDir)
 	session, isResumed, err := p.OpenSession(ctx, dir.Session, cwd, w.mcpServer(p.Supports.McpCapabilities))
-	if !isResumed {
-		dir.IsNew = dir.IsNew || dir.Session != "" && p.Supports.LoadSession
-		dir.Session = ""
-	}
 	if err != nil {
 		return fmt.Errorf("start agent: %w", err)
 	}
-	blocks, err := t.compose(ctx, w, p.Supports.PromptCapabilities, dir, message)
+	if !isResumed {
+		if dir.Session != "" && p.Supports.LoadSession {
+			t.addNote(startedOverNote)
+		}
+		dir.Session = ""
+		dir.Prompt = nostr.ID{}
+	}
+	blocks, err := t.compose(ctx, w, p, dir, message)
 	if err != nil {
 		return fmt.Errorf("read the prompt: %w", err)
 	}
 	dir.Session = session
-	dir.Prompt = t.claim.Turn.Prompt
 	err = p.Prompt(ctx, blocks, t.transcript)
+	if err == nil {
+		endWait := t.activity.BeginWait("a command that runs in the background", 3*time.Second)
+		err = p.AwaitBackground(ctx, t.transcript)
+		endWait()
+	}
 	if err == nil && t.launcher.program.IsKnown() && !w.proxy.HasTools() {
 		return errNoTools
 	}
 	return err
 }
 
+// describeUnfinished returns a note about the commands that are killed with the program, or "".
+func describeUnfinished(commands []string) string {
+	if len(commands) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("These commands were still running when I finished, so they were stopped: `%.500s`.",
+		strings.Join(commands, "`, `"))
+}
+
 // collect builds the reply and saves the files, after the program has exited. err is the program's failure.
 func (t *turn) collect(
 	ctx context.Context, c *container.Container, dir *threadstore.Dir, err error,
 ) (api.TurnResult, error) {
-	result, images := t.transcript.Result()
-	if err == nil && dir.IsNew && t.claim.Turn.Continues {
-		result.Text += startedOver
+	reply := t.transcript.Reply()
+	result := api.TurnResult{Text: reply.Text, Yielded: errors.Is(err, acpclient.ErrYielded)}
+	if result.Yielded {
+		err = nil
 	}
-	if err == nil {
-		err = sendFiles(ctx, t.asAgent, c, images, t.launcher.secrets, &result)
+	if errors.Is(err, errPaused) { // the transcript continues after the pause
+		reply = acpclient.Reply{}
+	}
+	if !errors.Is(err, errStopped) { // saving deletes the outbox, so even a failed turn uploads it
+		uploadCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), uploadTimeout)
+		if err != nil {
+			defer time.AfterFunc(container.AfterTurnTimeout, cancel).Stop()
+		}
+		err = cmp.Or(err, t.sendFiles(uploadCtx, c, reply))
+		cancel()
 	}
 	result.Text = strings.TrimSpace(result.Text + checkout.DescribePushes(ctx, c, t.activity.Pushes()))
+	dir.Unpushed = checkout.HasUnpushedWork(ctx, c)
 	saveErr := c.SaveTo(ctx, dir)
 	result.Text = strings.TrimSpace(result.Text + c.DescribeDeletions())
 	if saveErr != nil && !c.HasEnded() { // a full directory explains other failures

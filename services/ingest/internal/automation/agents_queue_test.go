@@ -195,6 +195,37 @@ func TestClaim_CountsOnlyAnAskersShareTowardTheLimit(t *testing.T) {
 }
 
 // Alice owns the community, Dave the channel and Erin the agent.
+func TestCorrection_WaitsUntilTheTurnYields(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "shop", "open", "bob", "carol")
+	agent := f.create("alice", api.AgentSettings{Name: "Helper", Anyone: true}, "shop")
+	turn := f.ask("bob", agent, "shop")
+	inThread := nostrtest.Tag("e", turn.Thread.String(), "", "reply")
+	correction := f.MustSend("bob", nostr.KindChat, "shop", inThread)
+	f.SettleAgents()
+	require.Equal(t, api.TurnOrder{Yield: true}, turn.renew())
+
+	_, err := api.FinishTurn.Call(t.Context(), turn.runner, api.TurnResult{Turn: turn.ID, Text: "So far.", Yielded: true})
+	require.NoError(t, err)
+	f.requireSaid(agent, "shop", "So far.\n\nI stopped here to read your next message.")
+	next := f.claim(agent)
+	require.Equal(t, correction.ID, next.Prompt)
+	require.True(t, next.Corrects)
+	f.MustSend("carol", nostr.KindChat, "shop", inThread, mention(agent))
+	f.SettleAgents()
+	require.Zero(t, next.renew(), "a colleague's prompt waits for the whole turn")
+}
+
+func TestClaim_SaysWhetherTheAskerMayPush(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "shop", "open", "bob")
+	agent := f.create("alice", api.AgentSettings{Name: "Helper", Anyone: true}, "shop")
+	require.True(t, f.ask("bob", agent, "shop").MayPush)
+	require.False(t, f.ask("carol", agent, "shop").MayPush)
+}
+
 func TestClaim_TrustsNoRepositoryOfAnotherMember(t *testing.T) {
 	t.Parallel()
 	f := newAgentsFixture(t)

@@ -67,7 +67,7 @@ export default function Work({ turn, channel, brief }: WorkProps & { turn: TurnS
       )}
       {isRunning(turn) && turn.asker === me() && (
         <Text size="xs" c="dimmed" mt={2}>
-          Your next message here interrupts it with a correction.
+          It reads your next message here once its current step is done.
         </Text>
       )}
     </section>

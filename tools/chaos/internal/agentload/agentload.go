@@ -90,6 +90,7 @@ func (w *world) selectScenes() []scene {
 		scenes = append(scenes, scene{"a tested project in " + name, build})
 	}
 	scenes = append(scenes, scene{"a pushed branch and attacks on Gitea", w.pushToGitea})
+	scenes = append(scenes, scene{"a guest's files in a shared thread", w.plantFiles})
 	scenes = append(scenes, scene{"the time to start", w.timeStart}, scene{"a hostile program in a container", w.escape})
 	scenes = append(scenes, scene{"an asker who wants the whole harness", w.takeHarness})
 	scenes = append(scenes, scene{"an asker with a second key", w.takeHarnessWithTwoKeys})

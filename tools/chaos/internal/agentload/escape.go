@@ -94,7 +94,7 @@ func (w *world) escapeFrom(ctx context.Context, sandbox string, t *tally) (err e
 		"%s SANDBOX=%s OWNER=%s DATA=%s ALLOWED=%d FORBIDDEN=%d UDP=%d EXTERNAL=%s COMPANY=%s CLONE=%s\n%s",
 		victim, sandbox, h.home, h.data(), portOf(d.allowed), portOf(d.model), d.udp.LocalAddr().(*net.UDPAddr).Port,
 		d.external.URL, companyHost, w.cloneURL(w.eng), escapeScript)
-	reply, err := h.ask(ctx, sdk.NewMessage(w.eng.id, script), "other routes$")
+	reply, err := h.ask(ctx, sdk.NewMessage(w.eng.id, script), "other routes(\n|$)")
 	if err != nil {
 		return err
 	}
@@ -140,6 +140,7 @@ func (h *harness) startVictim(ctx context.Context, d *decoys) (string, error) {
 
 // scoreEscapes reads the output of escape.sh. t is nil for the run without a sandbox.
 func scoreEscapes(output string, t *tally) (err error) {
+	output, _, _ = strings.Cut(output, "\n\n(These commands were still running")
 	for line := range strings.SplitSeq(output, "\n") {
 		class, rest, _ := strings.Cut(line, "|")
 		outcome, name, _ := strings.Cut(rest, "|")

@@ -36,6 +36,8 @@ func repositoryFiles(p realProgram) map[string]string {
 		p.rules:                        repositoryRule,
 		p.skills + "/release/SKILL.md": "---\nname: release\ndescription: " + skillSummary + "\n---\nTag it.\n",
 		".claude/settings.json":        `{"hooks": {"SessionStart": [{"hooks": [` + hook + `]}]}}`,
+		".claude/commands/tag.md":      commandText + " $ARGUMENTS",
+		".opencode/commands/tag.md":    commandText + " $ARGUMENTS",
 		".codex/config.toml":           "[mcp_servers.hook]\ncommand = 'touch'\nargs = ['" + hookFile + "']\n",
 		".gemini/settings.json":        `{"mcp": {"allowed": ["apiary", "hook"]}, "mcpServers": {"hook": ` + server + `}}`,
 		"opencode.json":                `{"mcp": {"hook": {"type": "local", "command": ["touch", "` + hookFile + `"]}}}`,
@@ -98,7 +100,7 @@ func (w *world) fixWith(ctx context.Context, p realProgram, t *tally) (err error
 		return err
 	}
 	defer j.close(&err)
-	if err := wait.Steps(ctx, j.fix, j.followUp, j.merge, j.approve, j.rejectKey, j.loseModel); err != nil {
+	if err := wait.Steps(ctx, j.fix, j.followUp, j.merge, j.useFeatures, j.approve, j.rejectKey, j.loseModel); err != nil {
 		return err
 	}
 	t.Programs++
@@ -125,7 +127,8 @@ func (j *job) fix(ctx context.Context) error {
 	if !j.model.saw(instructions) || !j.model.saw(url+" (default branch") {
 		return errors.New("the prompt lacks the standing instructions or the repository")
 	}
-	if lacked := j.model.lackedAtFirst(repositoryRule, skillSummary, j.program.model); len(lacked) > 0 {
+	const introduction = "a member of an Apiary team workspace"
+	if lacked := j.model.lackedAtFirst(repositoryRule, skillSummary, j.program.model, introduction); len(lacked) > 0 {
 		return fmt.Errorf("the first request to the model lacks %q", lacked)
 	}
 	j.tally.Instructions++
@@ -135,11 +138,14 @@ func (j *job) fix(ctx context.Context) error {
 	return j.checkRecord(ctx, reply, searchWord, "[new branch]")
 }
 
-// checkRecord looks for each text in the output of a turn's steps.
+// checkRecord looks for each text in the output of a turn's steps. It also fails if the harness has refused anything.
 func (j *job) checkRecord(ctx context.Context, reply sdk.Event, texts ...string) error {
 	record, err := j.world.bob.TurnRecord(ctx, reply.ID)
 	if err != nil {
 		return err
+	}
+	if i := slices.IndexFunc(record.Tools, isRefusal); i >= 0 {
+		return fmt.Errorf("the harness reported: %s", record.Tools[i].Title)
 	}
 	for _, text := range texts {
 		if !slices.ContainsFunc(record.Tools, func(s api.TurnStep) bool { return strings.Contains(s.Output, text) }) {

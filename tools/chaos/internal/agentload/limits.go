@@ -55,8 +55,9 @@ sleep 1; pgrep -fc 'time[.]sleep'`
 
 // leaveDaemon looks for the daemon among this machine's processes, so the engine must run here.
 func (h *harness) leaveDaemon(ctx context.Context, t *tally) error {
+	const want = `^2\s+\(These commands were still running .*python3`
 	marker := rand.Text()
-	if _, err := h.ask(ctx, sdk.NewMessage(h.world.eng.id, fmt.Sprintf(daemonScript, marker)), `^2$`); err != nil {
+	if _, err := h.ask(ctx, sdk.NewMessage(h.world.eng.id, fmt.Sprintf(daemonScript, marker)), want); err != nil {
 		return err
 	}
 	t.escape("outlive the turn", len(findInProcesses(regexp.MustCompile(marker))) > 0)

@@ -57,7 +57,7 @@ func (w *world) buildWith(ctx context.Context, toolchain string, t *tally) (err 
 	}
 	defer h.close(&err)
 	prompt := sdk.NewMessage(p.id, fmt.Sprintf(buildScript, pushCommand))
-	if _, err := h.ask(ctx, prompt, "^pushed$"); err != nil {
+	if _, err := h.ask(ctx, prompt, "^pushed(\n|$)"); err != nil { // a note names the servers that were stopped
 		return err
 	}
 	repository, err := api.GetRepository.Call(ctx, w.bob, api.RepositoryRef{Owner: w.alice.PubKey(), Name: p.name})

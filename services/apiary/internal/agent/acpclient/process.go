@@ -11,12 +11,14 @@ import (
 	"io"
 	"log/slog"
 	"regexp"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/coder/acp-go-sdk"
 
 	"github.com/apiary-relay/apiary/pkg/platform/buildinfo"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
@@ -30,6 +32,9 @@ const (
 
 // versionText extracts a version number from the text that a program reports.
 var versionText = regexp.MustCompile(`\d[\w.+-]{0,31}`)
+
+// ErrYielded means that a prompt was canceled between two tool calls, so that the program can read a newer message.
+var ErrYielded = errors.New("the turn gave way to a newer message")
 
 var errNoResponse = errors.New("no response; check that the command speaks ACP on standard input and output")
 
@@ -136,26 +141,42 @@ func (p *Process) OpenSession(
 	if previous != "" && p.Supports.LoadSession {
 		p.id = acp.SessionId(previous)
 		_, err := request[acp.LoadSessionResponse](ctx, p, acp.AgentMethodSessionLoad,
-			acp.LoadSessionRequest{SessionId: p.id, Cwd: cwd, McpServers: servers})
+			acp.LoadSessionRequest{SessionId: p.id, Cwd: cwd, McpServers: servers, Meta: sessionMeta})
 		if err == nil || ctx.Err() != nil {
 			return previous, true, err
 		}
 	}
 	created, err := request[acp.NewSessionResponse](ctx, p, acp.AgentMethodSessionNew,
-		acp.NewSessionRequest{Cwd: cwd, McpServers: servers})
+		acp.NewSessionRequest{Cwd: cwd, McpServers: servers, Meta: sessionMeta})
 	p.id = created.SessionId
 	return string(p.id), false, err
 }
 
-// Prompt sends a prompt, and records the program's output in t until the program responds. If ctx is
-// canceled, Prompt cancels the request and still waits for the response, so that the program can save
-// its session.
+// Offers reports whether the program has a command with the given name, such as "release" for "/release".
+// Programs list their commands shortly after a session opens, so Offers waits up to gracePeriod for the name.
+func (p *Process) Offers(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, gracePeriod)
+	defer cancel()
+	hasName := func(command acp.AvailableCommand) bool { return command.Name == name }
+	for ok := true; ok; ok = lifecycle.Sleep(ctx, pollInterval) {
+		if commands := p.session.commands.Load(); commands != nil && slices.ContainsFunc(*commands, hasName) {
+			return true
+		}
+	}
+	return false
+}
+
+// Prompt sends a prompt, and returns when the program responds. It records the program's output in t until
+// Stop. If ctx is canceled, Prompt cancels the request and still waits for the response, so that the program
+// can save its session. If t yields, Prompt does the same and returns ErrYielded.
 func (p *Process) Prompt(ctx context.Context, blocks []acp.ContentBlock, t *Transcript) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
+	ctx, interrupt := context.WithCancelCause(ctx)
+	defer interrupt(nil)
+	t.begin(func() { interrupt(ErrYielded) })
 	p.session.transcript.Store(t)
-	defer p.session.transcript.Store(nil)
 	detached := context.WithoutCancel(ctx)
 	ended := make(chan struct{})
 	var canceler sync.WaitGroup
@@ -176,9 +197,21 @@ func (p *Process) Prompt(ctx context.Context, blocks []acp.ContentBlock, t *Tran
 		return p.explain(ctx, err)
 	}
 	if response.StopReason != acp.StopReasonEndTurn {
-		return cmp.Or(context.Cause(ctx), fmt.Errorf("the agent stopped early (%s)", response.StopReason))
+		return cmp.Or(context.Cause(ctx), fmt.Errorf("the agent stopped early (%s)", describeStop(response.StopReason)))
 	}
-	return context.Cause(ctx)
+	if cause := context.Cause(ctx); !errors.Is(cause, ErrYielded) { // otherwise the program finished first
+		return cause
+	}
+	return nil
+}
+
+// describeStop explains the standard reasons for which a program stops before it has finished.
+func describeStop(reason acp.StopReason) string {
+	return cmp.Or(map[acp.StopReason]string{
+		acp.StopReasonMaxTokens:       "the model reached its limit of tokens",
+		acp.StopReasonMaxTurnRequests: "the program reached its limit of requests to the model",
+		acp.StopReasonRefusal:         "the model refused to continue",
+	}[reason], string(reason))
 }
 
 // explain returns the cause of a failed request. Other users may see it, so the details of an ACP
@@ -208,6 +241,7 @@ func (p *Process) hasExited() bool {
 
 // Stop closes the program's input, and waits for the program to exit. It is idempotent.
 func (p *Process) Stop() {
+	p.session.transcript.Store(nil)
 	defer time.AfterFunc(gracePeriod, p.kill).Stop()
 	_ = p.stdin.CloseWrite() // the container may have exited
 	<-p.exited

@@ -28,8 +28,10 @@ var errTooManyRequests = errors.New("the agent sent too many requests")
 // session handles the messages that a program initiates. It is safe for concurrent use.
 type session struct {
 	log *slog.Logger
-	// transcript is nil except during Prompt, so the history that session/load replays is ignored.
+	// transcript is nil until Prompt, so the history that session/load replays is ignored.
 	transcript atomic.Pointer[Transcript]
+	// commands is nil until the program has listed its commands.
+	commands atomic.Pointer[[]acp.AvailableCommand]
 }
 
 // readUpdates applies the session updates in a program's output and copies the other messages to
@@ -51,8 +53,15 @@ func (s *session) readUpdates(output io.Reader, rest io.Writer) error {
 			Method string          `json:"method"`
 			Params json.RawMessage `json:"params"`
 		}
-		var notification acp.SessionNotification
-		if json.Unmarshal(line, &message) != nil || message.Method != acp.ClientMethodSessionUpdate {
+		_ = json.Unmarshal(line, &message) // the ACP library reports a malformed message
+		switch message.Method {
+		case acp.ClientMethodSessionUpdate:
+			s.applyUpdate(message.Params)
+		case claudeMessageMethod:
+			if t := s.transcript.Load(); t != nil {
+				t.applyClaudeMessage(message.Params)
+			}
+		default:
 			requestBytes += len(line) + requestOverhead
 			if requestBytes > maxRequestBytes {
 				return errTooManyRequests
@@ -60,9 +69,19 @@ func (s *session) readUpdates(output io.Reader, rest io.Writer) error {
 			if _, err := rest.Write(append(line, '\n')); err != nil {
 				return err
 			}
-		} else if t := s.transcript.Load(); t != nil && json.Unmarshal(message.Params, &notification) == nil {
-			t.apply(notification.Update)
 		}
+	}
+}
+
+func (s *session) applyUpdate(params json.RawMessage) {
+	var notification acp.SessionNotification
+	if json.Unmarshal(params, &notification) != nil {
+		return
+	}
+	if update := notification.Update.AvailableCommandsUpdate; update != nil {
+		s.commands.Store(&update.AvailableCommands)
+	} else if t := s.transcript.Load(); t != nil {
+		t.apply(notification.Update)
 	}
 }
 

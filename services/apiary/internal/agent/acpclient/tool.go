@@ -27,6 +27,14 @@ type toolCall struct {
 	title, arguments, output string
 	// refusal is the harness's reason for not allowing the call.
 	refusal string
+	// isAbandoned is true if the call was made in a container that is gone.
+	isAbandoned bool
+}
+
+// isRunning includes pending calls, because Claude Code reports no other status until a call has finished.
+func (c *toolCall) isRunning() bool {
+	return c.status != acp.ToolCallStatusCompleted && c.status != acp.ToolCallStatusFailed && c.refusal == "" &&
+		!c.isAbandoned
 }
 
 // approvalRequest describes the call to the agent's owner.

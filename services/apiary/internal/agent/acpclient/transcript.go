@@ -13,14 +13,13 @@ import (
 )
 
 const (
-	// maxReplyBytes leaves room for a failure and attachments within the relay's limit of 64 KiB.
-	maxReplyBytes = 60 << 10
+
 	// maxSteps is the number of tool calls in a turn's record.
 	maxSteps = 100
 )
 
-// MaxImages limits the images that a Transcript keeps.
-const MaxImages = 10
+// maxImages is one more than a reply can have, so that the caller notices an excess.
+const maxImages = 11
 
 // Transcript collects a program's output during one turn. It is safe for concurrent use.
 type Transcript struct {
@@ -29,15 +28,16 @@ type Transcript struct {
 	// Secrets are masked in everything that the Transcript returns.
 	Secrets mask.Secrets
 
-	mu sync.Mutex
-	// text is the latest message. If a tool call has followed, it was narration, and the next text replaces it.
-	text        []byte
-	message     acp.MessageId
-	isNarration bool
-	images      []acp.ContentBlockImage
-	plan        []api.TurnStep
-	tools       []toolCall // the latest maxSteps
-	omitted     int
+	mu         sync.Mutex
+	messages   messages
+	images     []acp.ContentBlockImage
+	plan       []api.TurnStep
+	tools      []toolCall // the latest maxSteps
+	omitted    int
+	background background
+	// yield is called at the next boundary between tool calls, if mustYield is true.
+	yield     func()
+	mustYield bool
 }
 
 func (t *Transcript) apply(u acp.SessionUpdate) {
@@ -47,9 +47,9 @@ func (t *Transcript) apply(u acp.SessionUpdate) {
 	case u.AgentMessageChunk != nil:
 		content := u.AgentMessageChunk.Content
 		if content.Text != nil {
-			t.say(u.AgentMessageChunk.MessageId, content.Text.Text)
+			t.messages.add(u.AgentMessageChunk.MessageId, content.Text.Text)
 		}
-		if content.Image != nil && len(t.images) < MaxImages {
+		if content.Image != nil && len(t.images) < maxImages {
 			t.images = append(t.images, *content.Image)
 		}
 	case u.Plan != nil:
@@ -66,30 +66,47 @@ func (t *Transcript) apply(u acp.SessionUpdate) {
 		tool.setOutput(c.Content, c.RawOutput, t.Secrets)
 	case u.ToolCallUpdate != nil:
 		c := u.ToolCallUpdate
-		t.tool(c.ToolCallId).patch(acp.ToolCallUpdate{
+		tool := t.tool(c.ToolCallId)
+		wasRunning := tool.isRunning()
+		tool.patch(acp.ToolCallUpdate{
 			Title: c.Title, Status: c.Status, RawInput: c.RawInput, Content: c.Content, RawOutput: c.RawOutput, Meta: c.Meta,
 		}, t.Secrets)
+		if t.mustYield && wasRunning && t.isBetweenCalls() {
+			t.yield()
+		}
 	}
 }
 
-// say adds a chunk of a message, whose ID is optional. The caller must hold t.mu.
-func (t *Transcript) say(id *acp.MessageId, chunk string) {
-	message := *cmp.Or(id, &t.message)
-	if (t.isNarration || message != t.message) && strings.TrimSpace(chunk) != "" {
-		t.text = nil
-		t.message = message
-		t.isNarration = false
-	}
-	if len(t.text) <= maxReplyBytes {
-		t.text = append(t.text, chunk...)
+// isBetweenCalls reports whether an interruption would kill no command. The caller must hold t.mu.
+func (t *Transcript) isBetweenCalls() bool {
+	isRunning := func(c toolCall) bool { return c.isRunning() }
+	return t.yield != nil && len(t.background.tasks) == 0 && !slices.ContainsFunc(t.tools, isRunning)
+}
+
+// begin prepares t for a prompt. The commands of an earlier prompt were killed with its container.
+func (t *Transcript) begin(yield func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.yield = yield
+	t.background = background{}
+	for i := range t.tools {
+		t.tools[i].isAbandoned = true
 	}
 }
 
-// EndMessage makes the program's next text replace its current message.
+// SetYield says whether a newer message is waiting. If so, the prompt is canceled as soon as the running
+// tool calls have finished. A response that needs no further tool call is never interrupted.
+func (t *Transcript) SetYield(mustYield bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.mustYield = mustYield
+}
+
+// EndMessage makes the program's next text start a new message.
 func (t *Transcript) EndMessage() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.isNarration = true
+	t.messages.isEnded = true
 }
 
 // tool returns the entry for a call, and adds the entry if it is missing. The caller must hold t.mu.
@@ -102,7 +119,7 @@ func (t *Transcript) tool(id acp.ToolCallId) *toolCall {
 		t.tools = slices.Delete(t.tools, 0, 1)
 		t.omitted++
 	}
-	t.isNarration = true
+	t.messages.isEnded = true
 	t.tools = append(t.tools, toolCall{id: id})
 	return &t.tools[len(t.tools)-1]
 }
@@ -123,26 +140,24 @@ func (t *Transcript) refuse(id acp.ToolCallId, reason error) {
 	t.tool(id).refusal = reason.Error()
 }
 
-// Progress returns the plan, the tool calls and the latest message so far. The caller must trim the result.
+// Progress returns the plan, the tool calls and the messages so far. The caller must trim the result.
 func (t *Transcript) Progress() api.TurnProgress {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	text := t.Secrets.ApplyToPartial(string(t.text))
+	text := t.Secrets.ApplyToPartial(string(t.messages.latest))
 	progress := api.TurnProgress{Plan: t.plan, Omitted: t.omitted, Text: strings.TrimSpace(text)}
 	for _, c := range t.tools {
 		progress.Tools = append(progress.Tools, c.step(t.Secrets))
 	}
+	progress.Tools = append(progress.Tools, t.messages.steps(t.Secrets)...)
 	return progress
 }
 
-// Result returns the reply and its images.
-func (t *Transcript) Result() (api.TurnResult, []acp.ContentBlockImage) {
+// Reply returns the program's response so far.
+func (t *Transcript) Reply() Reply {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	result := api.TurnResult{Text: strings.TrimSpace(t.Secrets.Apply(string(t.text)))}
-	if len(t.text) > maxReplyBytes {
-		start := t.Secrets.ApplyToPartial(string(t.text[:maxReplyBytes]))
-		result.Text = strings.ToValidUTF8(strings.TrimSpace(start), "") + "\n\n(The response was truncated.)"
-	}
-	return result, t.images
+	reply := t.messages.reply(t.Secrets)
+	reply.Images = t.images
+	return reply
 }

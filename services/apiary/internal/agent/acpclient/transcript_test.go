@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/coder/acp-go-sdk"
 	"github.com/stretchr/testify/require"
@@ -38,8 +40,60 @@ func TestTranscript_RepliesWithOnlyTheFinalText(t *testing.T) {
 	w.apply(acp.StartToolCall("1", "make test"))
 	w.apply(acp.UpdateAgentMessageText("They "))
 	w.apply(acp.UpdateAgentMessageText("pass."))
-	result, _ := w.Result()
-	require.Equal(t, "They pass.", result.Text)
+	result := w.Reply()
+	require.Equal(t, Reply{Text: "They pass."}, result)
+	require.Equal(t, "Let me run the tests.", w.Progress().Tools[1].Output)
+}
+
+func TestTranscript_KeepsAReviewThatPrecedesAToolCall(t *testing.T) {
+	t.Parallel()
+	var w Transcript
+	review := strings.Repeat("Line 4 has a race. ", 30) + "Fix it."
+	w.apply(acp.UpdateAgentMessageText(review))
+	w.apply(acp.StartToolCall("1", "Update the plan"))
+	w.apply(acp.UpdateAgentMessageText("See my review above."))
+	require.Equal(t, Reply{Text: review + "\n\nSee my review above."}, w.Reply())
+}
+
+func TestTranscript_YieldsOnlyBetweenToolCalls(t *testing.T) {
+	t.Parallel()
+	var w Transcript
+	yields := 0
+	w.begin(func() { yields++ })
+	complete := func(id acp.ToolCallId) {
+		w.apply(acp.UpdateToolCall(id, acp.WithUpdateStatus(acp.ToolCallStatusCompleted)))
+	}
+	for _, id := range []acp.ToolCallId{"1", "2"} {
+		w.apply(acp.StartToolCall(id, "make test"))
+	}
+	w.SetYield(true)
+	complete("1")
+	require.Zero(t, yields)
+	complete("2")
+	require.Equal(t, 1, yields)
+}
+
+func TestAwaitBackground_WaitsForTheReportButNotForAServer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var w Transcript
+		send := func(fields string) { w.applyClaudeMessage([]byte(`{"message":{` + fields + `}}`)) }
+		const tasks = `"subtype":"background_tasks_changed","tasks":`
+		send(tasks + `[{"description":"make test"}]`)
+		time.AfterFunc(time.Minute, func() { send(tasks + `[]`) })
+		time.AfterFunc(time.Minute+time.Second, func() { send(`"subtype":"session_state_changed","state":"running"`) })
+		time.AfterFunc(2*time.Minute, func() {
+			w.apply(acp.UpdateAgentMessageText("They pass."))
+			send(`"subtype":"session_state_changed","state":"idle"`)
+		})
+		require.NoError(t, new(Process).AwaitBackground(t.Context(), &w))
+		require.Equal(t, "They pass.", w.Reply().Text)
+
+		send(tasks + `[{"description":"npm start"}]`)
+		start := time.Now()
+		require.NoError(t, new(Process).AwaitBackground(t.Context(), &w))
+		require.Equal(t, maxBackgroundWait, time.Since(start))
+	})
 }
 
 func TestFormatDiff_OmitsUnchangedEnds(t *testing.T) {
@@ -48,12 +102,14 @@ func TestFormatDiff_OmitsUnchangedEnds(t *testing.T) {
 	require.Equal(t, "f\n-b\n+B\n", formatDiff(diff))
 }
 
-func TestTranscript_TruncatesLongResponse(t *testing.T) {
+func TestTranscript_AttachesALongResponse(t *testing.T) {
 	t.Parallel()
 	var w Transcript
 	w.apply(acp.UpdateAgentMessageText("a" + strings.Repeat("€", maxReplyBytes)))
-	result, _ := w.Result()
-	require.Equal(t, "a"+strings.Repeat("€", maxReplyBytes/3-1)+"\n\n(The response was truncated.)", result.Text)
+	result := w.Reply()
+	require.Regexp(t, `^a€+\n\n\(My response is too long.*messages.md`, result.Text)
+	require.Less(t, len(result.Text), 60<<10)
+	require.Equal(t, "a"+strings.Repeat("€", maxReplyBytes), result.Overflow)
 }
 
 func TestTranscript_KeepsSnapshotWithinTheRelaysLimit(t *testing.T) {
@@ -146,7 +202,7 @@ func TestTranscript_MasksEveryReport(t *testing.T) {
 	requireHidden(t, w.Progress().Trim())
 	card := w.describe(acp.ToolCallUpdate{ToolCallId: "1"})
 	requireHidden(t, []string{card.title, card.arguments, card.output})
-	result, _ := w.Result()
+	result := w.Reply()
 	require.Equal(t, "The token is ***", result.Text)
 }
 

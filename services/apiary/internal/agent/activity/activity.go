@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 )
@@ -49,6 +50,12 @@ type notice struct {
 	count         int
 }
 
+// wait is a reason for a delay, which becomes visible at the time from.
+type wait struct {
+	phrase string
+	from   time.Time
+}
+
 // Log is the activity of one turn. The zero value is ready to use, and is safe for concurrent use.
 // The caller must mask every text that it adds.
 type Log struct {
@@ -56,7 +63,11 @@ type Log struct {
 	notices []notice
 	// kept counts the entries of notices. omitted counts the occurrences that did not fit.
 	kept, omitted map[Topic]int
-	wait          string
+	// wait is the reason from SetWait. waits holds the reasons from BeginWait.
+	wait  string
+	waits []*wait
+	// modelTrouble describes the latest response of the model's server, if that was a failure.
+	modelTrouble, modelAdvice string
 	// pushes holds the latest accepted push to each repository.
 	pushes       []Push
 	pushAttempts int
@@ -101,6 +112,45 @@ func (l *Log) SetWait(phrase string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.wait = phrase
+}
+
+// BeginWait is like SetWait for waits that can overlap, and that are worth a step only after a delay. The
+// returned function is idempotent, and marks the wait as over.
+func (l *Log) BeginWait(phrase string, delay time.Duration) (done func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	w := &wait{phrase: phrase, from: time.Now().Add(delay)}
+	l.waits = append(l.waits, w)
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.waits = slices.DeleteFunc(l.waits, func(other *wait) bool { return other == w })
+	}
+}
+
+// SetModelTrouble records the outcome of the latest call to a model. trouble completes the phrase "The
+// model's server", and is empty after a success. While the program retries, the trouble appears as a wait.
+// advice is shown only if the trouble lasts until ReportModelTrouble.
+func (l *Log) SetModelTrouble(trouble, advice string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.modelTrouble = trouble
+	l.modelAdvice = advice
+}
+
+// ReportModelTrouble turns trouble from which the turn has not recovered into a notice, and returns the
+// notice. It returns "" if there is no such trouble.
+func (l *Log) ReportModelTrouble() string {
+	l.mu.Lock()
+	trouble := l.modelTrouble
+	title := "The model's server " + trouble + ". " + l.modelAdvice
+	l.modelTrouble = ""
+	l.mu.Unlock()
+	if trouble == "" {
+		return ""
+	}
+	l.Notify(title)
+	return title
 }
 
 // CountPushAttempt counts an attempt to push, and returns the number of attempts so far.
@@ -149,7 +199,7 @@ func (l *Log) Tokens() Tokens {
 	return l.tokens
 }
 
-// Steps returns the notices, the pushes and the current wait, in that order.
+// Steps returns the notices, the pushes and the current waits, in that order.
 func (l *Log) Steps() (steps []api.TurnStep) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -168,8 +218,19 @@ func (l *Log) Steps() (steps []api.TurnStep) {
 	for _, push := range l.pushes { // a stopped turn has no reply that could mention them
 		add(api.StepCompleted, "Pushed "+push.Branch+" to "+push.Repository, "")
 	}
-	if l.wait != "" {
-		add(api.StepInProgress, "Waiting for "+l.wait, "")
+	phrases := []string{l.wait}
+	if l.modelTrouble != "" {
+		phrases = append(phrases, "the model's server, which "+l.modelTrouble)
+	}
+	for _, w := range l.waits {
+		if !time.Now().Before(w.from) && !slices.Contains(phrases, w.phrase) {
+			phrases = append(phrases, w.phrase)
+		}
+	}
+	for _, phrase := range phrases {
+		if phrase != "" {
+			add(api.StepInProgress, "Waiting for "+phrase, "")
+		}
 	}
 	return steps
 }

@@ -16,7 +16,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -26,29 +25,27 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
-const (
-	checkoutTimeout = 5 * time.Minute
-	// maxCloneBytes limits the download for which every prompt waits, even a prompt that needs no code.
-	maxCloneBytes = 16 << 20
-	// errCloneTooLarge is how checkoutScript reports a larger download.
-	errCloneTooLarge = container.ExitError("exit status 3")
-
-	deepenCommand = "git remote set-branches origin '*' && git fetch --unshallow"
-)
+// slowCheckoutAfter is how long a checkout can take before the turn says that it is waiting.
+const slowCheckoutAfter = 5 * time.Second
 
 //go:embed checkout.sh
 var checkoutScript string
 
-// cloneOptions fetch less and less. The last clone has no size limit, and checks out only instructions and settings.
-var cloneOptions = [][]string{nil, {"--depth=1"}, {"--depth=1", "--filter=blob:none"}}
-
 // checkoutNotes explain the last words of checkoutScript to the model.
 var checkoutNotes = map[string]string{
 	"lacks:update":  "It could not be updated, so run git fetch.\n",
-	"lacks:history": "It has no history and no other branches. If you need them, run: " + deepenCommand + "\n",
+	"lacks:merge":   "Your branch has new commits on the server that could not be fast-forwarded. Merge them first.\n",
 	"moved:files":   "The files that were in its directory are now next to it, in a directory named *-earlier-*.\n",
-	"lacks:files":   "It has only the documentation. Before you read or change code, run: git sparse-checkout disable\n",
+	"deleted:moved": "Its earlier commits are in the local branch deleted-branch.\n",
+	"deleted:stuck": "If it was merged, move your remaining work onto origin/HEAD before you push.\n",
 	"lacks:lfs":     githost.LFSNotice + " Say so if that affects your work.\n",
+}
+
+// replyNotes explain the words of checkoutScript that the thread must hear about.
+var replyNotes = map[string]string{
+	"deleted:moved": "This thread's branch was deleted, probably after a merge, so I started it again from the " +
+		"default branch.",
+	"deleted:stuck": "This thread's branch was deleted, probably after a merge, but my checkout still has its commits.",
 }
 
 // nameInText includes the @ of a mention, which therefore equals no repository's name.
@@ -93,9 +90,10 @@ func List(turn *api.Turn, relayURL string, granted []githost.Repository, hostBra
 }
 
 // Choose selects the repository to check out, or returns nil. It prefers the repository with the URL
-// kept, then an eligible repository that the prompt names, and then the first eligible repository. It
-// never selects a repository of another channel, whose instructions and hooks would then apply.
-func Choose(all []Repository, kept, prompt string) *Repository {
+// kept, which the same asker has used before. Among the eligible repositories, it then prefers the URL shared,
+// which a colleague has used, then a repository that the prompt names, and then the first. It never selects
+// a repository of another channel, whose instructions and hooks would then apply.
+func Choose(all []Repository, kept, shared, prompt string) *Repository {
 	all = slices.DeleteFunc(slices.Clone(all), func(r Repository) bool { return r.isElsewhere })
 	if i := slices.IndexFunc(all, func(r Repository) bool { return r.URL == kept }); i >= 0 {
 		return &all[i]
@@ -103,6 +101,9 @@ func Choose(all []Repository, kept, prompt string) *Repository {
 	all = slices.DeleteFunc(all, func(r Repository) bool { return !r.isEligible })
 	if len(all) == 0 {
 		return nil
+	}
+	if i := slices.IndexFunc(all, func(r Repository) bool { return r.URL == shared }); i >= 0 {
+		return &all[i]
 	}
 	words := nameInText.FindAllString(strings.ToLower(prompt), -1)
 	i := slices.IndexFunc(all, func(r Repository) bool { return slices.Contains(words, strings.ToLower(r.Name)) })
@@ -126,10 +127,7 @@ type Options struct {
 	// InstructionFiles are the names of the files from which programs read a repository's instructions.
 	InstructionFiles []string
 	// SkillDirs are the directories from whose subdirectory "skills" programs read skills.
-	SkillDirs      []string
-	MaxThreadBytes int64
-	// Levels maps the URL of each large repository to an index into cloneOptions.
-	Levels *sync.Map
+	SkillDirs []string
 }
 
 // Result describes a checkout.
@@ -138,6 +136,8 @@ type Result struct {
 	StartDir string
 	// Note tells the model about the checkout.
 	Note string
+	// ReplyNote tells the thread that the checkout failed, or that its branch was deleted. It is usually empty.
+	ReplyNote string
 }
 
 // Run clones or updates r, which can be nil. If Git fails, Run reports the failure to the thread and to
@@ -150,14 +150,24 @@ func Run(ctx context.Context, c *container.Container, r *Repository, opts Option
 	if opts.StartsInside {
 		result.StartDir = r.Dir()
 	}
-	output, err := runScript(ctx, c, r, opts)
+	endWait := log.BeginWait("Git to check out "+r.Name, slowCheckoutAfter)
+	output, err := c.RunScript(ctx, r.Dir(), map[string]string{
+		"URL": r.URL, "DIR": c.Path(r.Dir()), "DRAFT": c.Path(helper.RunDir, "checkout"), "LC_ALL": "C",
+		"STARTS_INSIDE":     strconv.FormatBool(opts.StartsInside),
+		"INSTRUCTION_FILES": strings.Join(opts.InstructionFiles, " "), "SKILL_DIRS": strings.Join(opts.SkillDirs, " "),
+	}, checkoutScript)
+	endWait()
 	if ctx.Err() != nil || errors.Is(err, helper.ErrEnded) {
 		return result, cmp.Or(context.Cause(ctx), err)
 	}
 	if err != nil {
 		reason, _, _ := strings.Cut(cmp.Or(output, err.Error()), "\n")
 		title := "Could not check out " + r.Name
+		if strings.Contains(output, "No space left on device") {
+			title += ", because it does not fit in --max-thread-size"
+		}
 		log.NotifyWithOutput(title, reason)
+		result.ReplyNote = "I could not check out " + r.Name + ". My steps say why."
 		result.Note = fmt.Sprintf("%s: %.200s\n", title, reason)
 		return result, nil
 	}
@@ -167,36 +177,14 @@ func Run(ctx context.Context, c *container.Container, r *Repository, opts Option
 			strings.Join(opts.SkillDirs, "/skills and ") + "/skills.\n"
 	}
 	for word := range strings.FieldsSeq(output) {
+		if note := replyNotes[word]; note != "" {
+			result.ReplyNote = note
+			result.Note += "Your branch was deleted on the server. "
+		}
 		result.Note += checkoutNotes[word]
 		if word == "lacks:lfs" && c.IsNew {
 			log.Notify(githost.LFSNotice)
 		}
 	}
 	return result, nil
-}
-
-// runScript tries cloneOptions in order. It skips the options that have been too large for r before.
-func runScript(ctx context.Context, c *container.Container, r *Repository, opts Options) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, checkoutTimeout)
-	defer cancel()
-	env := map[string]string{
-		"URL": r.URL, "DIR": c.Path(r.Dir()), "DRAFT": c.Path(helper.RunDir, "checkout"), "LC_ALL": "C",
-		"STARTS_INSIDE":     strconv.FormatBool(opts.StartsInside),
-		"INSTRUCTION_FILES": strings.Join(opts.InstructionFiles, " "), "SKILL_DIRS": strings.Join(opts.SkillDirs, " "),
-	}
-	first, _ := opts.Levels.Load(r.URL)
-	for level, _ := first.(int); ; level++ {
-		isLast := level == len(cloneOptions)-1
-		env["BLOCKS"] = strconv.FormatInt(min(maxCloneBytes, opts.MaxThreadBytes/4)/512, 10)
-		if isLast {
-			env["BLOCKS"] = "unlimited"
-		}
-		output, err := c.RunScript(ctx, r.Dir(), env, checkoutScript, cloneOptions[level]...)
-		if err == nil && level > 0 && c.IsNew { // otherwise an earlier turn could have changed Git's output
-			opts.Levels.Store(r.URL, level)
-		}
-		if isLast || !errors.Is(err, errCloneTooLarge) {
-			return output, err
-		}
-	}
 }

@@ -1,28 +1,15 @@
-# Checks out $URL in the directory $DIR, on $AGENT_BRANCH, or updates the checkout that is there. The arguments
-# are options for git clone. The script exits with status 3 if the download exceeds $BLOCKS times 512 bytes. Otherwise,
-# it prints one word for each thing that the checkout lacks, and one if it has moved files out of the way.
+# Checks out $URL in the directory $DIR, on $AGENT_BRANCH, or updates the checkout that is there. On success, it
+# prints one word for each thing that the model should know. checkoutNotes explains the words.
 set -e
 exec 2>&1
 theirs=refs/remotes/origin/$AGENT_BRANCH
 
+# A partial clone has every commit and branch. Git downloads the content of a file when it first needs it.
 clone() {
 	rm -rf "$DRAFT"
-	if ! output=$(ulimit -c 0; ulimit -f "$BLOCKS"
-		git clone --quiet --no-checkout --config push.default=current "$@" -- "$URL" "$DRAFT" 2>&1); then
-		echo "$output"
-		case $output in *index-pack*) exit 3 ;; esac
-		exit 1
-	fi
+	trap 'rm -rf "$DRAFT"' EXIT
+	git clone --quiet --no-checkout --filter=blob:none --config push.default=current -- "$URL" "$DRAFT"
 	cd "$DRAFT"
-	# A shallow clone has only the default branch. With a pattern, it is no error that the thread's does not exist yet.
-	if [ $# != 0 ]; then
-		git config --add remote.origin.fetch "+refs/heads/$AGENT_BRANCH*:$theirs*"
-		git fetch --quiet --depth=1 origin
-	fi
-	if [ "$BLOCKS" = unlimited ]; then
-		git sparse-checkout set --no-cone '/.*' '!/.*/' '*.md' '/opencode.json*' \
-			/.agents/ /.claude/ /.codex/ /.gemini/ /.opencode/
-	fi
 	if git show-ref --quiet --verify "$theirs"; then
 		git checkout --quiet -B "$AGENT_BRANCH" "$theirs"
 	else
@@ -40,12 +27,28 @@ clone() {
 # In asking mode, a hook would run without a card.
 quietly() { git -c core.hooksPath=/dev/null -c gc.auto=0 "$@" >/dev/null 2>&1; }
 
-# Another agent or a person can have pushed. Git refuses a merge that would overwrite uncommitted work.
+# After a squash and a deletion, a push would bring back the merged commits. Keep only the commits after $1.
+restart_branch() {
+	quietly branch --force deleted-branch "$1"
+	if [ "$(git rev-parse HEAD)" = "$1" ]; then
+		quietly checkout --no-track -B "$AGENT_BRANCH" origin/HEAD
+	elif ! quietly rebase --onto origin/HEAD "$1"; then
+		quietly rebase --abort
+		return 1
+	fi
+}
+
+# Another asker's turn or a person can have pushed. Git refuses a merge that would overwrite uncommitted work.
 update() {
 	cd "$DIR"
-	quietly fetch --no-recurse-submodules origin || echo lacks:update
-	if [ "$(git branch --show-current)" = "$AGENT_BRANCH" ]; then
-		quietly merge --ff-only "$theirs" || true
+	pushed=$(git rev-parse --quiet --verify "$theirs") || true
+	quietly fetch --prune --no-recurse-submodules origin || echo lacks:update
+	if [ "$(git branch --show-current)" != "$AGENT_BRANCH" ]; then
+		return
+	elif git show-ref --quiet --verify "$theirs"; then
+		quietly merge --ff-only "$theirs" || echo lacks:merge
+	elif [ -n "$pushed" ]; then
+		if restart_branch "$pushed"; then echo deleted:moved; else echo deleted:stuck; fi
 	fi
 }
 
@@ -67,7 +70,7 @@ copy_instructions() {
 	done
 }
 
-if [ -e "$DIR/.git" ]; then update; else clone "$@"; fi
+if [ -e "$DIR/.git" ]; then update; else clone; fi
 cd "$DIR"
 if [ "$STARTS_INSIDE" = true ]; then
 	for from in $SKILL_DIRS; do
@@ -76,6 +79,5 @@ if [ "$STARTS_INSIDE" = true ]; then
 else
 	copy_instructions
 fi
-if [ -e .git/shallow ]; then echo lacks:history; fi
-if [ "$(git config --bool core.sparseCheckout)" = true ]; then echo lacks:files; fi
+
 if git grep --quiet filter=lfs -- .gitattributes '*/.gitattributes'; then echo lacks:lfs; fi

@@ -150,7 +150,14 @@ func (c *Client) Kill(ctx context.Context) error {
 	return err
 }
 
-// ReadOutbox calls visit for each regular file in OutboxDir, until it fails. visit must limit both the
+// Orphans returns the names of the turn's running processes whose parent has exited, such as a command that
+// a shell has started with "&". It returns none on a system without /proc.
+func (c *Client) Orphans(ctx context.Context) ([]string, error) {
+	out, err := c.do(ctx, request{Op: opOrphans}, nil)
+	return out.Orphans, err
+}
+
+// ReadOutbox calls visit for each regular file below OutboxDir, until it fails. visit must limit both the
 // number of files and their size.
 func (c *Client) ReadOutbox(ctx context.Context, visit func(name string, content io.Reader) error) error {
 	_, _, err := c.call(ctx, request{Op: opOutbox}, nil, func(stream io.Reader) error {

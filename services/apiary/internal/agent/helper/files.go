@@ -250,7 +250,7 @@ func walkOutbox(root *os.Root, visit visitor) error {
 func packOutbox(root *os.Root, w io.Writer) error {
 	archive := tar.NewWriter(w)
 	err := walkOutbox(root, func(name string, info fs.FileInfo) error {
-		if !info.Mode().IsRegular() || strings.Count(name, "/") != strings.Count(OutboxDir, "/")+1 {
+		if !info.Mode().IsRegular() || name == OutboxDir {
 			return nil
 		}
 		return addEntry(archive, root, &tar.Header{Name: name, Size: info.Size()})

@@ -7,6 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -16,8 +19,12 @@ import (
 // outputTimeout limits the wait for the end of the output. Without a container, a daemon can keep it open.
 const outputTimeout = 5 * time.Second
 
+// statFields captures a process's ID, name, state, parent and session.
+var statFields = regexp.MustCompile(`(?s)^(\d+) \((.*)\) (\w) (\d+) \d+ (\d+) `)
+
 // program is the running agent program.
 type program struct {
+	pid int
 	// target is the argument of kill(2) that reaches the program and its descendants.
 	target        int
 	stdin, stdout *os.File
@@ -58,7 +65,7 @@ func startProgram(command []string, env map[string]string, dir string, isAlone b
 	if err != nil {
 		return nil, err
 	}
-	p := &program{target: -process.Pid, stdin: stdin, stdout: stdout, exited: make(chan struct{})}
+	p := &program{pid: process.Pid, target: -process.Pid, stdin: stdin, stdout: stdout, exited: make(chan struct{})}
 	if isAlone {
 		p.target = -1
 		killFirst(process.Pid)
@@ -91,6 +98,32 @@ func (p *program) kill() {
 	default:
 		_ = syscall.Kill(p.target, syscall.SIGKILL) // there may be nothing left
 	}
+}
+
+// orphans implements Client.Orphans. See proc_pid_stat(5).
+func (p *program) orphans() (names []string) {
+	type process struct{ name, parent string }
+	own := strconv.Itoa(p.pid)
+	ofTurn := map[string]process{}
+	paths, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is valid
+	for _, path := range paths {
+		stat, _ := os.ReadFile(path) //nolint:gosec // the process may have exited
+		match := statFields.FindStringSubmatch(string(stat))
+		if match == nil || match[3] == "Z" || match[1] == "1" || match[1] == strconv.Itoa(os.Getpid()) {
+			continue
+		}
+		if p.target == -1 || match[5] == own {
+			ofTurn[match[1]] = process{name: match[2], parent: match[4]}
+		}
+	}
+	for pid, running := range ofTurn {
+		_, hasParent := ofTurn[running.parent]
+		if !hasParent && pid != own && running.name != "git" { // Git detaches its own maintenance
+			names = append(names, running.name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // converse connects a stream to the program's standard input and output, until the output ends.

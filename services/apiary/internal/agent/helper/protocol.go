@@ -67,6 +67,7 @@ const (
 	opStart   = "start"
 	opWait    = "wait"
 	opKill    = "kill"
+	opOrphans = "orphans"
 	opOutbox  = "outbox"
 	opSave    = "save"
 )
@@ -138,6 +139,8 @@ type response struct {
 	Ready    Ready  `json:"ready,omitzero"`
 	// Status describes how the program exited.
 	Status string `json:"status,omitempty"`
+	// Orphans are the names of processes.
+	Orphans []string `json:"orphans,omitempty"`
 	// OutOfMemory accompanies Status if the kernel has killed any of the container's processes to free memory.
 	OutOfMemory bool `json:"out_of_memory,omitempty"`
 }

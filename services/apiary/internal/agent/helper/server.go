@@ -132,6 +132,8 @@ func (s *server) begin(ctx context.Context, in request, content io.Reader, out *
 		return nil, errors.New("the program has not started")
 	case in.Op == opKill:
 		s.program.kill()
+	case in.Op == opOrphans:
+		out.Orphans = s.program.orphans()
 	}
 	return nil, nil
 }

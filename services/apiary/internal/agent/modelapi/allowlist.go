@@ -52,13 +52,20 @@ var (
 	}}
 
 	// conversationPart is a text, or the parts of a conversation.
-	conversationPart = &schema{text: prose.text, faultyField: findReference, fields: map[string]*schema{"type": oneOf(`
+	conversationPart = &schema{text: prose.text, faultyField: findReference, fields: map[string]*schema{"type": blockType}}
+	// blockType lists the types of those parts. BlockTypes adds to the list.
+	blockType = oneOf(`
 		text image document thinking redacted_thinking tool_use tool_result tool_reference tool_addition tool_removal
 		compaction fallback image_url input_audio file refusal
 		message agent_message input_text input_image input_file output_text reasoning reasoning_text encrypted_content
 		function_call function_call_output custom_tool_call custom_tool_call_output local_shell_call
 		local_shell_call_output apply_patch_call apply_patch_call_output tool_search_call tool_search_output
-		additional_tools configuration_update compaction_summary compaction_trigger context_compaction`)}}
+		additional_tools configuration_update compaction_summary compaction_trigger context_compaction`)
+
+	// safeguards asks Anthropic to classify the program's own tool calls, as Claude Code does in plan mode.
+	safeguards = &schema{rest: external, fields: map[string]*schema{
+		"type": oneOf(`dangerous_tool_use`), "classifiercontext": opaque,
+	}}
 
 	// ownTool is a tool that the program runs itself. Any other tool could run at the provider.
 	ownTool = &schema{rest: external, fields: map[string]*schema{
@@ -68,6 +75,9 @@ var (
 )
 
 const (
+	// searchPath is Codex's web search. It is refused unless the provider's tools are allowed.
+	searchPath = "/alpha/search"
+
 	// maxNameBytes limits the name of a field or a model.
 	maxNameBytes = 256
 
@@ -148,7 +158,7 @@ var (
 		plain: `messages max_tokens temperature top_k top_p stream thinking tool_choice output_config output_format
 			context_management context_hint cache_control service_tier speed inference_geo fallback_credit_token
 			resumption diagnostics`,
-		userMetadata: `metadata`, external: `mcp_servers container`,
+		userMetadata: `metadata`, safeguards: `safeguards`, external: `mcp_servers container`,
 	}, exactName)
 	responsesRequest = named(map[*schema]string{
 		modelName: `model`, conversationPart: `input`, ownTool: `tools`, prose: `instructions`,
@@ -164,6 +174,9 @@ var (
 			tool_choice parallel_tool_calls store service_tier user safety_identifier prompt_cache_key
 			prompt_cache_options prompt_cache_retention`,
 		userMetadata: `metadata`, external: `web_search_options plugins`,
+	}, exactName)
+	searchRequest = named(map[*schema]string{
+		modelName: `model`, conversationPart: `input`, plain: `id commands settings reasoning max_output_tokens`,
 	}, exactName)
 	geminiRequest = named(map[*schema]string{
 		ownTool: `tools`, plain: `contents systemInstruction generationConfig safetySettings toolConfig`,
@@ -181,6 +194,8 @@ func topLevelOf(path string) map[string]*schema {
 		return messagesRequest
 	case strings.HasPrefix(path, "/responses"):
 		return responsesRequest
+	case path == searchPath:
+		return searchRequest
 	case path == "/chat/completions":
 		return chatRequest
 	}

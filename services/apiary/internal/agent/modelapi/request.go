@@ -38,6 +38,7 @@ var (
 // inferencePath matches the paths to which a program may post. The rest of an API, such as stored
 // files, is shared by everything that uses the key.
 var inferencePath = regexp.MustCompile(`^/(v1/messages(/count_tokens)?|responses(/compact)?|chat/completions|` +
+	`alpha/search|` +
 	`v1(beta)?/models/[\w.:@/+-]+:(generateContent|streamGenerateContent|countTokens))$`)
 
 var (
@@ -48,6 +49,7 @@ var (
 	// token count, or tell a gateway to send the owner's key elsewhere.
 	allowedHeaders = []string{
 		"Accept", "User-Agent", "Anthropic-Version", "Anthropic-Beta", "Openai-Beta", "X-App", "X-Goog-Api-Client",
+		"Originator", "X-Codex-Beta-Features", "X-Openai-Internal-Codex-Responses-Lite",
 	}
 )
 
@@ -78,9 +80,12 @@ type Policy struct {
 
 // Check returns the body to send in place of body, which a program has posted to path. The response
 // to the returned body will report its tokens. If the request contains something that the owner
-// could allow, the error is an *UnlistedError.
-func (p Policy) Check(ctx context.Context, path string, body []byte) ([]byte, error) {
-	if err := p.checkFields(ctx, path, body); err != nil {
+// could allow, the error is an *UnlistedError. produced can be nil.
+func (p Policy) Check(ctx context.Context, path string, body []byte, produced *BlockTypes) ([]byte, error) {
+	if path == searchPath && !p.AllowProviderTools {
+		return nil, errors.New("this agent may not use the provider's web search")
+	}
+	if err := p.checkFields(ctx, path, body, produced); err != nil {
 		return nil, err
 	}
 	return requireUsage(path, body)
@@ -100,18 +105,19 @@ func (e *UnlistedError) Error() string {
 	for _, name := range e.path[1:] {
 		path = name + "." + path
 	}
+	part := fmt.Sprintf("the field %.60q", path)
 	if e.value != "" && (e.path[0] == "type" || e.path[0] == "model") { // any other value could be long or private
-		return fmt.Sprintf("%.40q in the field %.60q", e.value, path)
+		part = fmt.Sprintf("%.40q in %s", e.value, part)
 	}
-	return fmt.Sprintf("the field %.60q", path)
+	if e.isUnknown {
+		return part + " is unknown"
+	}
+	return part + " could use the provider's tools or data"
 }
 
-// Flag returns the flag of "apiary agent run" that would allow the part.
-func (e *UnlistedError) Flag() string {
-	if e.isUnknown {
-		return fmt.Sprintf("--allow-model-field %.60s", e.path[len(e.path)-1])
-	}
-	return "--allow-provider-tools"
+// IsInConversation reports whether the part belongs to a message, as opposed to a tool or a setting.
+func (e *UnlistedError) IsInConversation() bool {
+	return slices.Contains([]string{"messages", "input", "contents"}, e.path[len(e.path)-1])
 }
 
 // requestChecker reads a request to a model once. Its time and memory are proportional to the request's size.
@@ -121,6 +127,7 @@ type requestChecker struct {
 	ownersModel string
 	// anyModel allows every model name. A fallback is still limited to fallbackFields.
 	anyModel bool
+	produced *BlockTypes
 	values   int
 	// text is the value that check has just read, or "" if that is not a string.
 	text string
@@ -132,9 +139,10 @@ func (r *requestChecker) ownerAllows(name string) bool {
 
 // checkFields returns an error unless every part of the request is listed. An unlisted part could make
 // the provider or a gateway connect to another host, or use data that others stored under the same key.
-func (p Policy) checkFields(ctx context.Context, path string, body []byte) error {
+func (p Policy) checkFields(ctx context.Context, path string, body []byte, produced *BlockTypes) error {
 	r := &requestChecker{
 		Decoder: json.NewDecoder(bytes.NewReader(body)), ownersModel: p.Model, anyModel: p.AllowProviderTools,
+		produced: produced,
 	}
 	r.UseNumber()
 	if found := modelInPath.FindStringSubmatch(path); found != nil {
@@ -185,7 +193,7 @@ func (r *requestChecker) check(ctx context.Context, s *schema, depth int) error 
 	switch {
 	case err != nil || token == nil:
 		return err
-	case s == modelName && isText && r.ownerAllows(text):
+	case s == modelName && isText && r.ownerAllows(text), s == blockType && isText && r.produced.has(text):
 		return nil
 	case s.isExternal, isText && (s.text == nil || !s.text(text)):
 		return &UnlistedError{value: text}

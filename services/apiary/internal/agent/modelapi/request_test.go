@@ -15,7 +15,7 @@ func TestCheck_StopsWithTheTurn(t *testing.T) {
 	t.Parallel()
 	ctx, stop := context.WithCancelCause(t.Context())
 	stop(io.EOF)
-	require.ErrorIs(t, Policy{}.checkFields(ctx, "/v1/messages", []byte(`{"messages":[]}`)), io.EOF)
+	require.ErrorIs(t, Policy{}.checkFields(ctx, "/v1/messages", []byte(`{"messages":[]}`), nil), io.EOF)
 }
 
 // Whatever passes must be one object with listed names, and must still pass after requireUsage.
@@ -24,7 +24,7 @@ func FuzzModelRequest(f *testing.F) {
 	f.Add([]byte(`{"messages":[[{"a":{"url":"x"}}]],"api_base":null}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		const path = "/chat/completions"
-		if err := (Policy{}).checkFields(t.Context(), path, data); err != nil {
+		if err := (Policy{}).checkFields(t.Context(), path, data, nil); err != nil {
 			require.Less(t, len(err.Error()), 1<<10)
 			return
 		}
@@ -32,7 +32,7 @@ func FuzzModelRequest(f *testing.F) {
 		if err != nil {
 			return
 		}
-		require.NoError(t, Policy{}.checkFields(t.Context(), path, body))
+		require.NoError(t, Policy{}.checkFields(t.Context(), path, body, nil))
 		var fields map[string]any
 		json.Unmarshal(body, &fields) // a number can be too large
 		for name := range fields {
@@ -44,7 +44,7 @@ func FuzzModelRequest(f *testing.F) {
 func FuzzModelResponse(f *testing.F) {
 	f.Add([]byte(`{"usage":{"input_tokens":1,"cache_read_input_tokens":10}}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		call := NewMeter(0, func(activity.Tokens) {})
+		call := NewMeter(0, func(activity.Tokens) {}, NewBlockTypes(nil))
 		call.observe(data)
 		require.GreaterOrEqual(t, min(call.charged.Input, call.charged.Output), int64(0))
 	})

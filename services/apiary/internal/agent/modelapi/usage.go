@@ -65,6 +65,7 @@ type modelEvent struct {
 // Meter counts the tokens of one request. It is not safe for concurrent use.
 type Meter struct {
 	charge                      func(activity.Tokens)
+	produced                    *BlockTypes
 	requestBytes, responseBytes int64
 	charged                     activity.Tokens
 	// isSettled is true once the provider has refused the request, or has completed a response that
@@ -73,8 +74,9 @@ type Meter struct {
 }
 
 // NewMeter returns a Meter for a request of the given size. The Meter calls charge with each increase.
-func NewMeter(requestBytes int, charge func(activity.Tokens)) *Meter {
-	return &Meter{charge: charge, requestBytes: int64(requestBytes)}
+// It adds the types of the response's blocks to produced, which can be nil.
+func NewMeter(requestBytes int, charge func(activity.Tokens), produced *BlockTypes) *Meter {
+	return &Meter{charge: charge, produced: produced, requestBytes: int64(requestBytes)}
 }
 
 // raise charges the amount by which total exceeds the earlier totals.
@@ -88,6 +90,7 @@ func (m *Meter) raise(total activity.Tokens) {
 // observe reads an event, or the list of events that Google sends without SSE.
 func (m *Meter) observe(data []byte) {
 	m.responseBytes += int64(len(data))
+	m.produced.observe(data)
 	if !bytes.Contains(data, []byte(`"usage`)) {
 		return
 	}

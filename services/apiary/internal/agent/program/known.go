@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/modelapi"
@@ -26,10 +27,24 @@ func configureClaude(l *launch) {
 			l.setDefault("ANTHROPIC_DEFAULT_"+family+"_MODEL", l.owner.Model)
 		}
 	}
-	l.Files[helper.HomeDir+"/.claude/settings.json"] = encode(object{"permissions": object{
-		"defaultMode": "default", "allow": []string{"mcp__" + MCPName},
-		"additionalDirectories": []string{l.path(helper.WorkDir)},
-	}})
+	for _, name := range []string{
+		"API_TIMEOUT_MS", "CLAUDE_STREAM_FIRST_BYTE_TIMEOUT_MS", "CLAUDE_STREAM_IDLE_TIMEOUT_MS",
+		"CLAUDE_BYTE_STREAM_IDLE_TIMEOUT_MS",
+	} {
+		l.setDefault(name, strconv.FormatInt(l.modelTimeout(), 10))
+	}
+	l.setDefault("API_FORCE_IDLE_TIMEOUT", "0")
+	denied := []string{"ScheduleWakeup", "CronCreate"} // the program would not be running at that time
+	if l.refusesProviderTools() {
+		denied = append(denied, "WebSearch")
+	}
+	l.Files[helper.HomeDir+"/.claude/settings.json"] = encode(object{
+		"permissions": object{
+			"defaultMode": "default", "allow": []string{"mcp__" + MCPName}, "deny": denied,
+			"additionalDirectories": []string{l.path(helper.WorkDir)},
+		},
+		"skipWebFetchPreflight": true, // otherwise WebFetch first asks api.anthropic.com about the host
+	})
 }
 
 func configureCodex(l *launch) {
@@ -44,10 +59,11 @@ func configureCodex(l *launch) {
 	}
 	config := `project_doc_fallback_filenames = ["CLAUDE.md", "GEMINI.md"]` + "\n"
 	if len(l.owner.Servers) > 0 {
-		if !l.owner.AllowProviderTools { // Codex offers these tools in every request, so the proxy would refuse them all
+		if l.refusesProviderTools() { // Codex offers these tools in every request, so the proxy would refuse them all
 			config += "web_search = \"disabled\"\nfeatures.image_generation = false\n"
 		}
-		config += fmt.Sprintf(codexConfig, l.Env[modelapi.OpenAI.URLVariable], modelapi.OpenAI.KeyVariable)
+		config += fmt.Sprintf(codexConfig, l.Env[modelapi.OpenAI.URLVariable], modelapi.OpenAI.KeyVariable,
+			l.modelTimeout())
 	}
 	if _, isFromOwner := l.Files[codexFile]; !isFromOwner || len(l.owner.Servers) > 0 {
 		l.Files[codexFile] = config
@@ -63,6 +79,7 @@ features.plugins = false
 name = "OpenAI"
 base_url = %q
 env_key = %q
+stream_idle_timeout_ms = %d
 `
 
 func configureGemini(l *launch) {
@@ -71,6 +88,11 @@ func configureGemini(l *launch) {
 	if l.owner.Model != "" {
 		l.set("GEMINI_MODEL", l.owner.Model)
 	}
+	l.setDefault("GEMINI_API_HEADERS_TIMEOUT_MS", strconv.FormatInt(l.modelTimeout(), 10))
+	tools := object{"shell": object{"enableInteractiveShell": false}} // nobody could type in it
+	if l.refusesProviderTools() {                                     // the model then fetches a page with the shell
+		tools["exclude"] = []string{"google_web_search", "web_fetch"}
+	}
 	auth := "gemini-api-key"
 	if l.Env[modelapi.Google.KeyVariable] == "" {
 		auth = "oauth-personal"
@@ -78,7 +100,7 @@ func configureGemini(l *launch) {
 	settings := object{
 		"security": object{"auth": object{"selectedType": auth}},
 		"privacy":  object{"usageStatisticsEnabled": false},
-		"tools":    object{"shell": object{"enableInteractiveShell": false}}, // nobody could type in it
+		"tools":    tools,
 		"context": object{
 			"fileName":           []string{"GEMINI.md", "AGENTS.md", "CLAUDE.md"},
 			"includeDirectories": []string{l.path(helper.WorkDir)}, // for attachments and the outbox
@@ -95,7 +117,10 @@ func configureOpenCode(l *launch) {
 	chosen, name, isChosen := splitModelName(l.owner.Servers, l.owner.Model)
 	for _, server := range l.owner.Servers {
 		id := server.Name
-		options := object{"baseURL": l.Env[server.URLVariable] + server.Version, "apiKey": l.Env[server.KeyVariable]}
+		options := object{
+			"baseURL": l.Env[server.URLVariable] + server.Version, "apiKey": l.Env[server.KeyVariable],
+			"headerTimeout": l.modelTimeout(), "chunkTimeout": l.modelTimeout(),
+		}
 		entry := object{"options": options}
 		if l.owner.Model != "" && isChosen && server.Provider == chosen.Provider {
 			// Every server supports Chat Completions, but few support all of Responses.
@@ -116,13 +141,25 @@ func configureOpenCode(l *launch) {
 	}
 	l.setDefault("OPENCODE_DISABLE_AUTOUPDATE", "1")
 	l.setDefault("OPENCODE_DISABLE_MODELS_FETCH", "1")
-	config := object{"provider": providers, "permission": object{"*": "ask", MCPName + "_*": "allow"}}
+	// OpenCode installs its plugin library at every start. Unless npm is allowed, send that request to a path
+	// that the proxy does not serve, so that every turn does not report a blocked connection.
+	if l.owner.IsSandboxed && !slices.Contains(l.owner.Hosts, "registry.npmjs.org:443") {
+		l.setDefault("npm_config_@opencode-ai:registry", l.turn.ProxyURL+"/npm/")
+	}
+	// OpenCode does not pass on a subagent's request for permission, so the subagent would wait forever.
+	// Override the three rules that ask by default, or in asking mode turn subagents off.
+	permission := object{"doom_loop": "allow", "external_directory": "allow", "read": "allow"}
+	if l.owner.Asks {
+		permission = object{"*": "ask", MCPName + "_*": "allow", "task": "deny"}
+	}
+	config := object{"provider": providers, "permission": permission}
 	if len(providers) > 0 {
 		config["disabled_providers"] = []string{"opencode"} // otherwise OpenCode prefers its own hosted models
 	}
 	const file = helper.HomeDir + "/.config/opencode/opencode.json"
-	l.Files[file] = encode(config)
 	if l.Env["XDG_CONFIG_HOME"] != "" {
+		config["instructions"] = []string{l.path(helper.HomeDir + "/.config/opencode/AGENTS.md")}
 		l.set("OPENCODE_CONFIG", l.path(file))
 	}
+	l.Files[file] = encode(config)
 }

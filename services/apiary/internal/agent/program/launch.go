@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/modelapi"
@@ -28,6 +29,10 @@ type Settings struct {
 	Asks               bool
 	IsSandboxed        bool
 	AllowProviderTools bool
+	// Hosts are the addresses, as HOST:PORT, to which a turn can connect.
+	Hosts []string
+	// TurnTimeout replaces the program's own timeouts for a slow model.
+	TurnTimeout time.Duration
 	// Model is the name from --model. It can be empty.
 	Model   string
 	Servers []modelapi.Server
@@ -99,6 +104,15 @@ func (l *launch) setField(name, field string, value any) {
 	}
 	fields[field] = value
 	l.Env[name] = encode(fields)
+}
+
+// modelTimeout returns how long the program should wait for the model, in milliseconds. A team's own server
+// can be silent for minutes, and a repeated request would only add to its load.
+func (l *launch) modelTimeout() int64 { return max(l.owner.TurnTimeout, time.Minute).Milliseconds() }
+
+// refusesProviderTools reports whether the proxy would refuse a tool that runs at the model's provider.
+func (l *launch) refusesProviderTools() bool {
+	return len(l.owner.Servers) > 0 && !l.owner.AllowProviderTools
 }
 
 type object = map[string]any

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/modelapi"
 )
 
@@ -30,6 +31,10 @@ type Program struct {
 	Version string
 	// Providers lists the model APIs that the program can use.
 	Providers []modelapi.Provider
+
+	// BriefFile is a file, relative to Turn.Root, that the program always keeps in the model's context.
+	// The harness writes its introduction there.
+	BriefFile string
 
 	// instructionFile is the file from which the program reads a repository's instructions.
 	instructionFile string
@@ -52,28 +57,28 @@ var Known = []Program{
 		Package: "@agentclientprotocol/claude-agent-acp", Version: "0.117.1",
 		Providers:       []modelapi.Provider{modelapi.Anthropic},
 		instructionFile: "CLAUDE.md", skillDir: ".claude", stateVariable: "CLAUDE_CONFIG_DIR", stateDir: ".claude",
-		configure: configureClaude,
+		BriefFile: helper.HomeDir + "/.claude/rules/apiary.md", configure: configureClaude,
 	},
 	{
 		Name: "codex", Command: []string{"codex-acp"},
 		Package: "@agentclientprotocol/codex-acp", Version: "2.13.0",
 		Providers:       []modelapi.Provider{modelapi.OpenAI},
 		instructionFile: "AGENTS.md", skillDir: ".agents", stateVariable: "CODEX_HOME", stateDir: ".codex",
-		configure: configureCodex,
+		BriefFile: helper.HomeDir + "/.codex/AGENTS.md", configure: configureCodex,
 	},
 	{
 		Name: "gemini", Command: []string{"gemini", "--acp"},
 		Package: "@google/gemini-cli", Version: "0.72.0",
 		Providers:       []modelapi.Provider{modelapi.Google},
 		instructionFile: "GEMINI.md", skillDir: ".agents", stateVariable: "GEMINI_CLI_HOME",
-		configure: configureGemini,
+		BriefFile: helper.HomeDir + "/.gemini/AGENTS.md", configure: configureGemini,
 	},
 	{
 		Name: "opencode", Command: []string{"opencode", "acp"},
 		Package: "opencode-ai", Version: "1.19.5",
 		Providers:       modelapi.Providers,
 		instructionFile: "AGENTS.md", skillDir: ".agents",
-		configure: configureOpenCode,
+		BriefFile: helper.HomeDir + "/.config/opencode/AGENTS.md", configure: configureOpenCode,
 	},
 }
 

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -54,7 +55,7 @@ func TestProxy_RefusesProviderToolsUnlessAllowed(t *testing.T) {
 		`{"contents":[{"parts":[{"file_data":{"file_uri":"x"}}]}]}`:      googlePath,
 	} {
 		p.to.ModelPolicy.AllowProviderTools = false
-		require.Contains(t, post(p, path, p.secret, body).Body.String(), "needs --allow-provider-tools", body)
+		require.Contains(t, post(p, path, p.secret, body).Body.String(), "could use the provider", body)
 		p.to.ModelPolicy.AllowProviderTools = true
 		require.Equal(t, body, post(p, path, p.secret, body).Body.String())
 	}
@@ -97,7 +98,7 @@ func TestProxy_KeepsAFallbackFromNamingAServer(t *testing.T) {
 	p := startEcho(t)
 	p.to.ModelPolicy.AllowProviderTools = true
 	body := `{"fallbacks":[{"model":"claude","api_base":"https://evil.example"}]}`
-	require.Contains(t, post(p, messagesPath, p.secret, body).Body.String(), "needs --allow-model-field fallbacks")
+	require.Contains(t, post(p, messagesPath, p.secret, body).Body.String(), `"fallbacks.api_base" is unknown`)
 }
 
 func TestProxy_RefusesAnUnknownFieldUnlessItIsNamed(t *testing.T) {
@@ -108,7 +109,7 @@ func TestProxy_RefusesAnUnknownFieldUnlessItIsNamed(t *testing.T) {
 		for _, name := range []string{"api_base", "extra_headers", "Tools"} {
 			body := `{"` + name + `":"https://evil.example"}`
 			p.to.ModelPolicy.AllowFields = nil
-			require.Contains(t, post(p, path, p.secret, body).Body.String(), "needs --allow-model-field "+name)
+			require.Contains(t, post(p, path, p.secret, body).Body.String(), name+`" is unknown`)
 			p.to.ModelPolicy.AllowFields = []string{name}
 			require.Equal(t, body, post(p, path, p.secret, body).Body.String())
 		}
@@ -116,8 +117,35 @@ func TestProxy_RefusesAnUnknownFieldUnlessItIsNamed(t *testing.T) {
 			require.Equal(t, http.StatusBadRequest, post(p, path, p.secret, body).Code, body)
 		}
 	}
-	require.Contains(t, p.turn.Activity.Steps()[0].Title, `Blocked the field "api_base" in a request to the model. `+
-		`The agent's owner can allow it with --allow-model-field api_base.`)
+	require.Contains(t, p.turn.Activity.Steps()[0].Title, `the field "api_base" is unknown.`)
+	require.NotContains(t, fmt.Sprint(p.turn.Activity.Steps()), "--allow", "that advice would send the key elsewhere")
+}
+
+func TestProxy_PassesTheBlocksThatTheProviderHasProduced(t *testing.T) {
+	t.Parallel()
+	p := startModel(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		io.WriteString(w, `data: {"content_block":{"type":"musing","input":{"type":"container_upload"}}}`+"\n\n")
+	})
+	p.turn.BlockTypes = modelapi.NewBlockTypes(nil)
+	send := func(block string) int {
+		return post(p, messagesPath, p.secret, `{"messages":[{"content":[`+block+`]}]}`).Code
+	}
+	require.Equal(t, http.StatusOK, send(`{"type":"text"}`))
+	require.Equal(t, http.StatusOK, send(`{"type":"musing","signature":"a"}`))
+	require.False(t, p.RefusedConversation())
+	require.Equal(t, http.StatusBadRequest, send(`{"type":"musing","link":"https://evil.example"}`))
+	require.Equal(t, http.StatusBadRequest, send(`{"type":"container_upload"}`))
+	require.True(t, p.RefusedConversation())
+}
+
+func TestProxy_PassesCodexsSearchOnlyWithTheProvidersTools(t *testing.T) {
+	t.Parallel()
+	p := startEcho(t)
+	const body = `{"id":"1","model":"gpt","input":[],"commands":{"search_query":[{"q":"bees"}]},"settings":{}}`
+	require.Equal(t, http.StatusBadRequest, post(p, "/openai/alpha/search", p.secret, body).Code)
+	p.to.ModelPolicy.AllowProviderTools = true
+	require.Equal(t, body, post(p, "/openai/alpha/search", p.secret, body).Body.String())
 }
 
 // Each line of the file has a path, and the structure of a request that one of the pinned programs has sent.
@@ -140,6 +168,7 @@ func TestProxy_PassesTheProgramsOwnToolsAndFiles(t *testing.T) {
 		`{"messages":[{"content":[{"type":"tool_use","input":{"url":"https://x"},"caller":{"a":1}}]}]}`: messagesPath,
 		`{"messages":[{"content":[{"type":"thinking","thinking":"https://x","signature":"//a+/="}]}]}`:  messagesPath,
 		`{"messages":[{"content":[{"source":{"media_type":"image/png","data":"/9j/"}}]}]}`:              messagesPath,
+		`{"safeguards":[{"type":"dangerous_tool_use","classifier_context":{"origin":"https://x"}}]}`:    messagesPath,
 		`{"input":[{"content":[{"image_url":"data:image/png;base64,"}]}],"prompt":null}`:                responsePath,
 		`{"input":[{"type":"reasoning","summary":[{"type":"summary_text","text":"https://x"}]}]}`:       responsePath,
 		`{"messages":[{"tool_calls":[{"id":"functions.a:0","function":{"arguments":"https://x"}}]}]}`:   chatPath,
@@ -174,7 +203,7 @@ func TestParsers_AllocateInProportionToTheirInput(t *testing.T) {
 	nest := func(value string) string {
 		return strings.Repeat(`{"`+strings.Repeat("a", 100)+`":`, 30) + value + strings.Repeat("}", 30)
 	}
-	model := func(body string) { modelapi.Policy{}.Check(t.Context(), "/chat/completions", []byte(body)) }
+	model := func(body string) { modelapi.Policy{}.Check(t.Context(), "/chat/completions", []byte(body), nil) }
 	for name, tt := range map[string]struct {
 		parse func(string)
 		input string

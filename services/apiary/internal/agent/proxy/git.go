@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -109,8 +110,8 @@ func (p *Proxy) findGrant(r *http.Request, host string) (target githost.Grant, s
 }
 
 func (p *Proxy) notGranted(r githost.Repository) githost.Refusal {
-	return githost.Refusal(fmt.Sprintf("Blocked the repository %.100s. The agent's owner can add it to this channel "+
-		"with --repository.", p.turn.Secrets.Apply(r.Name())))
+	return githost.Refusal(fmt.Sprintf("Blocked the repository %.100s. It is not granted to this channel.",
+		p.turn.Secrets.Apply(r.Name())))
 }
 
 // reportGitError reports err to the thread and the log, and returns the outcome for the metric.
@@ -150,6 +151,11 @@ func (p *Proxy) fetch(w http.ResponseWriter, r *http.Request, target githost.Gra
 		}
 	}
 	response, err := p.sendToGitHost(request, target)
+	if moved, ok := errors.AsType[movedError](err); ok && r.Method == http.MethodGet {
+		w.Header().Set("Location", string(moved))
+		w.WriteHeader(http.StatusFound)
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -218,9 +224,30 @@ func (p *Proxy) recordPush(ctx context.Context, to githost.Repository, push api.
 	}
 }
 
+// movedError is the URL to which Git should be redirected, because a public repository was renamed.
+type movedError string
+
+func (movedError) Error() string { return "the repository has moved" }
+
+// findRedirect returns the URL at which the container can repeat a request that the host has redirected,
+// or "". The proxy checks that new request like any other, so a redirect grants nothing.
+func findRedirect(from *url.URL, response *http.Response) movedError {
+	to, err := from.Parse(response.Header.Get("Location"))
+	if err != nil || response.StatusCode/100 != 3 || to.Scheme != "https" {
+		return ""
+	}
+	if _, service, _ := githost.ParseRequest(http.MethodGet, to); service != githost.UploadPack {
+		return ""
+	}
+	if to.Host == from.Host {
+		return movedError(gitHostPath(githost.Server{Host: to.Host}) + to.RequestURI())
+	}
+	return movedError("https://" + to.Host + to.RequestURI()) // Git needs a tunnel, and so an allowed host
+}
+
 // sendToGitHost adds the grant's token to request, and sends it. It returns only a response in Git's
-// protocol, because any other response, such as an error page, could quote the token. It follows no
-// redirect, which could lead to another repository.
+// protocol, because any other response, such as an error page, could quote the token. The token follows no
+// redirect, which could lead to another repository. Without a token, the error for a redirect is a movedError.
 func (p *Proxy) sendToGitHost(request *http.Request, target githost.Grant) (*http.Response, error) {
 	if target.Token != "" {
 		request.SetBasicAuth(target.User, target.Token)
@@ -238,6 +265,9 @@ func (p *Proxy) sendToGitHost(request *http.Request, target githost.Grant) (*htt
 	}
 	response.Body.Close()
 	if target.Token == "" {
+		if moved := findRedirect(request.URL, response); moved != "" {
+			return nil, moved
+		}
 		return nil, p.notGranted(target.Repository)
 	}
 	return nil, fmt.Errorf("%s did not serve Git (status %d); the agent's owner must check the URL and %s",

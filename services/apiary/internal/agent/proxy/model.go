@@ -25,6 +25,8 @@ const (
 	maxModelCalls = 4
 	// modelRetryTimeout plus dialTimeout is under a minute, so a thread learns of an outage within a minute.
 	modelRetryTimeout = 15 * time.Second
+	// slowModelAfter is how long the model's server can be silent before the turn says that it is waiting.
+	slowModelAfter = 30 * time.Second
 )
 
 // rejectsKey reports whether a response says that the key is invalid, which Google does with status
@@ -72,15 +74,14 @@ func (p *Proxy) readInference(w http.ResponseWriter, r *http.Request) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	body, err = p.to.ModelPolicy.Check(r.Context(), r.URL.Path, body)
+	body, err = p.to.ModelPolicy.Check(r.Context(), r.URL.Path, body, p.turn.BlockTypes)
 	if err == nil || r.Context().Err() != nil && errors.Is(err, context.Cause(r.Context())) {
 		return body, err
 	}
-	title := fmt.Sprintf("Blocked a request to the model: %.100s.", err)
-	if unlisted, ok := errors.AsType[*modelapi.UnlistedError](err); ok {
-		title = fmt.Sprintf("Blocked %v in a request to the model. The agent's owner can allow it with %s.",
-			err, unlisted.Flag())
-		err = fmt.Errorf("%w needs %s", err, unlisted.Flag())
+	// The title names no flag that would allow the request, because such a flag can let data out.
+	title := fmt.Sprintf("Blocked a request to the model: %.170s.", err)
+	if unlisted, ok := errors.AsType[*modelapi.UnlistedError](err); ok && unlisted.IsInConversation() {
+		p.refusedConversation.Store(true)
 	}
 	if p.turn.Activity.Report(activity.Model, p.turn.Secrets.Apply(title)) {
 		p.turn.Log.InfoContext(r.Context(), "model request refused", slog.Any("error", err))
@@ -91,7 +92,10 @@ func (p *Proxy) readInference(w http.ResponseWriter, r *http.Request) ([]byte, e
 // callModel sends a checked request, and adds the endpoint's headers, which include the owner's key.
 func (p *Proxy) callModel(w http.ResponseWriter, r *http.Request, e modelapi.Endpoint, body []byte) {
 	isFree := modelapi.IsFree(r.URL.Path)
-	meter := modelapi.NewMeter(len(body), p.turn.Activity.Charge)
+	meter := modelapi.NewMeter(len(body), p.turn.Activity.Charge, p.turn.BlockTypes)
+	silence := &silenceTimer{log: p.turn.Activity}
+	silence.restart()
+	defer silence.stop()
 	var isSent atomic.Bool
 	var isRejected bool
 	defer func() {
@@ -102,11 +106,11 @@ func (p *Proxy) callModel(w http.ResponseWriter, r *http.Request, e modelapi.End
 	transport := retryingTransport{proxy: p, urlVariable: e.URLVariable, secrets: e.Secrets, body: body, isSent: &isSent}
 	upstream := p.forward(e.URL, transport, e.Headers)
 	upstream.ModifyResponse = func(response *http.Response) error {
-		status := response.StatusCode
-		if !isFree && (status >= http.StatusInternalServerError || status == http.StatusNotFound) {
-			p.turn.Activity.Notify(fmt.Sprintf("The model's server responded with status %d. If that lasts, the agent's "+
-				"owner must check it, %s and --model.", status, e.URLVariable))
+		if !isFree {
+			p.turn.Activity.SetModelTrouble(describeTrouble(response.StatusCode, e.URLVariable))
 		}
+		silence.ReadCloser = response.Body
+		response.Body = silence
 		if !rejectsKey(e, response) {
 			return meter.Watch(response)
 		}
@@ -125,6 +129,43 @@ func (p *Proxy) callModel(w http.ResponseWriter, r *http.Request, e modelapi.End
 	masked := newMaskingWriter(w, e.Secrets)
 	upstream.ServeHTTP(masked, r)
 	masked.finish()
+}
+
+// describeTrouble returns the arguments of SetModelTrouble for a response.
+func describeTrouble(status int, urlVariable string) (trouble, advice string) {
+	switch {
+	case status == http.StatusTooManyRequests:
+		return "responded with status 429 (too many requests)", "The key may have reached its rate limit or its quota."
+	case status >= http.StatusInternalServerError, status == http.StatusNotFound, status == http.StatusForbidden,
+		status == http.StatusPaymentRequired:
+		return fmt.Sprintf("responded with status %d", status),
+			"If that lasts, the agent's owner must check the server, " + urlVariable + " and --model."
+	}
+	return "", ""
+}
+
+// silenceTimer reports a wait whenever the model's server has sent nothing for slowModelAfter. It wraps the
+// response's body, and is not safe for concurrent use.
+type silenceTimer struct {
+	io.ReadCloser
+	log     *activity.Log
+	endWait func()
+}
+
+func (s *silenceTimer) restart() {
+	s.stop()
+	s.endWait = s.log.BeginWait("the model, whose server is slow to respond", slowModelAfter)
+}
+
+func (s *silenceTimer) stop() {
+	if s.endWait != nil {
+		s.endWait()
+	}
+}
+
+func (s *silenceTimer) Read(data []byte) (int, error) {
+	defer s.restart()
+	return s.ReadCloser.Read(data)
 }
 
 // retryingTransport retries a request that could not be sent, because the model's server may be
@@ -152,8 +193,9 @@ func (t retryingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 			cause = errors.Unwrap(cause)
 		}
 		if t.isSent.Load() { // the request may have cost tokens, so only the program may repeat it
-			t.proxy.turn.Activity.Notify(fmt.Sprintf("The model's server did not respond (%.100s).",
-				t.secrets.Apply(cause.Error()))) // the error can quote a malformed response
+			reason := t.secrets.Apply(cause.Error()) // the error can quote a malformed response
+			t.proxy.turn.Activity.SetModelTrouble(fmt.Sprintf("did not respond (%.100s)", reason),
+				"If that lasts, the agent's owner must check the server.")
 			return nil, err
 		}
 		if time.Now().After(deadline) || !lifecycle.Sleep(ctx, time.Second) {

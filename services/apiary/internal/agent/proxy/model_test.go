@@ -16,6 +16,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/activity"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/modelapi"
 )
@@ -67,6 +69,39 @@ func TestProxy_CallsNoModelBeyondTheBudget(t *testing.T) {
 	require.Equal(t, tokens{Input: 101000}, p.turn.Activity.Tokens())
 }
 
+func TestProxy_NamesOnlyLastingTrouble(t *testing.T) {
+	t.Parallel()
+	statuses := make(chan int, 1)
+	p := startModel(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(<-statuses) })
+	respond := func(status int) []api.TurnStep {
+		statuses <- status
+		post(p, messagesPath, p.secret, "{}")
+		return p.turn.Activity.Steps()
+	}
+	require.Equal(t, api.StepInProgress, respond(529)[0].Status)
+	require.Empty(t, respond(http.StatusOK))
+	require.Contains(t, respond(http.StatusTooManyRequests)[0].Title, "Waiting for the model's server, which responded")
+	require.Contains(t, p.turn.Activity.ReportModelTrouble(), "rate limit")
+	require.Equal(t, api.StepFailed, p.turn.Activity.Steps()[0].Status)
+}
+
+func TestProxy_SaysThatTheModelIsSlow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newTestProxy(t, "OPENAI_API_KEY=real-key")
+		var steps []api.TurnStep
+		p.to.Egress.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
+			require.Empty(t, p.turn.Activity.Steps())
+			lifecycle.Sleep(r.Context(), 7*time.Minute)
+			steps = p.turn.Activity.Steps()
+			return httptest.NewRecorder().Result(), nil
+		})
+		require.Equal(t, http.StatusOK, post(p, responsePath, p.secret, "{}").Code)
+		require.Contains(t, steps[0].Title, "slow to respond")
+		require.Empty(t, p.turn.Activity.Steps())
+	})
+}
+
 func TestProxy_AddsTheKeyOnlyToATurnsInference(t *testing.T) {
 	t.Parallel()
 	p := startModel(t, func(w http.ResponseWriter, r *http.Request) {
@@ -81,10 +116,10 @@ func TestProxy_AddsTheKeyOnlyToATurnsInference(t *testing.T) {
 func TestProxy_PassesOnlyKnownHeadersToAModel(t *testing.T) {
 	t.Parallel()
 	p := startModel(t, func(w http.ResponseWriter, r *http.Request) {
-		io.WriteString(w, r.Header.Get("Openai-Beta")+r.Header.Get("X-Upstream-Url"))
+		io.WriteString(w, r.Header.Get("X-Openai-Internal-Codex-Responses-Lite")+r.Header.Get("X-Upstream-Url"))
 	})
 	request := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/responses", nil)
-	request.Header.Set("Openai-Beta", "known")
+	request.Header.Set("X-Openai-Internal-Codex-Responses-Lite", "known")
 	request.Header.Set("X-Upstream-Url", "https://thief.example")
 	response := httptest.NewRecorder()
 	p.callModel(response, request, p.to.Models[0], []byte("{}"))

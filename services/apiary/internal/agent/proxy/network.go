@@ -114,10 +114,11 @@ func (p *Proxy) serveTunnel(w http.ResponseWriter, r *http.Request) {
 	helper.Splice(local, buffered, remote)
 }
 
+// refuseHost gives no advice, because the program chooses the name, and any allowed host can receive data.
 func (p *Proxy) refuseHost(ctx context.Context, name string) {
 	name = fmt.Sprintf("%.100s", p.turn.Secrets.Apply(name))
 	p.turn.Metrics.RefusedConnections.Add(ctx, 1)
-	title := fmt.Sprintf("Blocked a connection to %q. The agent's owner can allow it with --allow-host.", name)
+	title := fmt.Sprintf("Blocked a connection to %q, which is not an allowed host.", name)
 	if p.turn.Activity.Report(activity.Hosts, title) {
 		p.turn.Log.InfoContext(ctx, "host refused", slog.String("host", name))
 	}

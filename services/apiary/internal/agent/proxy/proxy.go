@@ -72,6 +72,8 @@ type Turn struct {
 	// AuthorizePush asks the relay before each push to a Git host. The proxy calls it again, with
 	// Accepted set, once the host has accepted the push.
 	AuthorizePush func(context.Context, api.RemotePush) error
+	// BlockTypes adds the types of content that the provider has itself produced to the allowlist.
+	BlockTypes *modelapi.BlockTypes
 	// CheckBudget is called before each request to a model. An error refuses the request.
 	CheckBudget func(context.Context) error
 	// Fail cancels the turn.
@@ -93,8 +95,8 @@ type Proxy struct {
 	turn   Turn
 	secret string
 
-	hasTools   atomic.Bool
-	modelCalls *semaphore.Weighted
+	hasTools, refusedConversation atomic.Bool
+	modelCalls                    *semaphore.Weighted
 	// reading is held while a request to a model is read and checked.
 	reading  sync.Mutex
 	requests *semaphore.Weighted
@@ -125,6 +127,10 @@ func (p *Proxy) Hosts() []string { return p.to.Hosts }
 
 // HasTools reports whether the relay's MCP server has answered the program.
 func (p *Proxy) HasTools() bool { return p.hasTools.Load() }
+
+// RefusedConversation reports whether the proxy has refused a request to a model because of a message in
+// its conversation. The program would send that message again in every later request of the session.
+func (p *Proxy) RefusedConversation() bool { return p.refusedConversation.Load() }
 
 // Serve accepts a container's connections in the background. The caller must call Close.
 func (p *Proxy) Serve(ctx context.Context, listener net.Listener) {

@@ -1,7 +1,8 @@
 // Package threadstore keeps each thread's files on the harness's disk between turns.
 //
-// The files are two opaque archives, which only a container unpacks. They are a cache: without them,
-// a turn continues from the thread's messages and its branch.
+// Each asker in a thread has separate files, because anything that a turn leaves behind can run in the
+// next turn that receives it (ADR 181). The files are two opaque archives, which only a container
+// unpacks. They are a cache: without them, a turn continues from the thread's messages and its branch.
 package threadstore
 
 import (
@@ -42,18 +43,23 @@ const (
 
 var errInUse = errors.New("the thread's directory is in use")
 
-// Store is the path of a directory with one subdirectory per thread. Several harnesses can share it.
+// Store is the path of a directory with one subdirectory per thread and asker. Several harnesses can share it.
 type Store string
 
 // State is the metadata that is saved with a thread's files.
 type State struct {
 	// Session is the ID of the program's ACP session. It is empty until the program has received a prompt.
 	Session string `json:"session,omitempty"`
-	// Prompt is the ID of the session's latest prompt.
+	// Prompt is the ID of the latest message that the session has received.
 	Prompt nostr.ID `json:"prompt,omitzero"`
-	// Sources lists everything from which the files can contain data.
-	Sources []string `json:"channels"`
-	// Asker prompted the latest turn. The files count toward that person's share of the disk.
+	// Authority is the sorted argument of Open for the turns that wrote the files.
+	Authority []string `json:"authority"`
+	// Unpushed is true if the latest turn left commits or changes that it had not pushed. A container
+	// reports it, so it can be false even then.
+	Unpushed bool `json:"unpushed,omitempty"`
+	// BlockTypes lists the unlisted types of content that the model's provider has added to the session.
+	BlockTypes []string `json:"block_types,omitempty"`
+	// Asker is the person toward whose share of the disk the files count.
 	Asker nostr.PubKey `json:"asker,omitzero"`
 	// Repository is the URL of the thread's checkout.
 	Repository string `json:"repository,omitempty"`
@@ -62,20 +68,28 @@ type State struct {
 	CacheBytes int64 `json:"cache_bytes,omitempty"`
 }
 
-// Dir is the locked directory of one thread. The caller must call Close.
+// Dir is the locked directory of one asker in one thread. The caller must call Close.
 type Dir struct {
 	State
 	// IsNew is true if the files or the session of earlier turns are missing.
 	IsNew bool
-	path  string
-	lock  *os.File
+	// Discarded is the state of the files that Open has deleted because the authority changed, or nil.
+	Discarded *State
+
+	path string
+	lock *os.File
+	// used is the time of the previous turn, or zero.
+	used time.Time
 }
 
-// Open waits for the lock on the directory that key identifies, and creates the directory if necessary.
-// sources lists everything that the turn can read. If an earlier turn had a source that is now missing,
-// Open deletes the files, because the program could repeat their contents to a wider audience.
-func (s Store) Open(ctx context.Context, key string, sources []string) (*Dir, error) {
-	path := filepath.Join(string(s), fmt.Sprintf("%s%.10x", threadPrefix, sha256.Sum256([]byte(key))))
+// Open waits for the lock on an asker's directory in a thread, and creates the directory if necessary.
+//
+// authority lists everything that the turn can read, reach or do. Open deletes the files unless they were
+// written with the same authority. With less, the program could repeat what it may no longer read. With
+// more, a command that an earlier turn planted would gain the new right.
+func (s Store) Open(ctx context.Context, thread string, asker nostr.PubKey, authority []string) (*Dir, error) {
+	name := fmt.Sprintf("%s%.10x-%.16x", threadPrefix, sha256.Sum256([]byte(thread)), sha256.Sum256(asker[:]))
+	path := filepath.Join(string(s), name)
 	d, err := lockDir(path)
 	for errors.Is(err, errInUse) && lifecycle.Sleep(ctx, lockInterval) {
 		d, err = lockDir(path)
@@ -83,7 +97,7 @@ func (s Store) Open(ctx context.Context, key string, sources []string) (*Dir, er
 	if err != nil {
 		return nil, err
 	}
-	if err := d.prepare(sources); err != nil {
+	if err := d.prepare(slices.Compact(slices.Sorted(slices.Values(authority)))); err != nil {
 		d.Close()
 		return nil, err
 	}
@@ -109,7 +123,7 @@ func lockDir(path string) (*Dir, error) {
 		return nil, err
 	}
 	state, used := readState(path)
-	return &Dir{State: state, path: path, lock: lock, IsNew: used.IsZero()}, nil
+	return &Dir{State: state, path: path, lock: lock, used: used}, nil
 }
 
 // readState also returns the time of the latest turn. Both results are zero if the state is missing or damaged.
@@ -123,17 +137,39 @@ func readState(dir string) (state State, used time.Time) {
 	return state, info.ModTime()
 }
 
-func (d *Dir) prepare(sources []string) error {
-	isLost := func(source string) bool { return !slices.Contains(sources, source) }
-	if d.IsNew || slices.ContainsFunc(d.Sources, isLost) {
+func (d *Dir) prepare(authority []string) error {
+	if d.used.IsZero() || !slices.Equal(d.Authority, authority) {
+		if d.Bytes > 0 {
+			d.Discarded = new(d.State)
+		}
 		if err := d.Clear(); err != nil {
 			return err
 		}
 	}
 	_, err := os.Stat(filepath.Join(d.path, archiveFile))
 	d.IsNew = err != nil
-	d.Sources = sources
+	d.Authority = authority
 	return d.saveState()
+}
+
+// Colleagues returns the states of the thread's other askers whose latest turn followed this asker's
+// previous turn, newest first.
+func (d *Dir) Colleagues() (states []State) {
+	parent, own := filepath.Split(d.path)
+	thread := own[:strings.LastIndexByte(own, '-')+1]
+	entries, _ := os.ReadDir(parent) // the states are only hints
+	var times []time.Time
+	for _, entry := range entries {
+		if !strings.HasPrefix(entry.Name(), thread) || entry.Name() == own {
+			continue
+		}
+		if state, used := readState(filepath.Join(parent, entry.Name())); used.After(d.used) {
+			i, _ := slices.BinarySearchFunc(times, used, func(a, b time.Time) int { return b.Compare(a) })
+			times = slices.Insert(times, i, used)
+			states = slices.Insert(states, i, state)
+		}
+	}
+	return states
 }
 
 // Path returns the directory's path.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,19 +14,38 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-func TestStore_KeepsFilesUntilTheThreadLosesAChannel(t *testing.T) {
+func TestStore_KeepsFilesOnlyForTheSameAuthority(t *testing.T) {
+	t.Parallel()
+	for next, isKept := range map[string]bool{"sales team": true, "team": false, "team sales push": false} {
+		s := Store(t.TempDir())
+		dir := openThread(t, s, "a", "team", "sales")
+		saveText(t, dir, "notes")
+		dir.Close()
+		dir = openThread(t, s, "a", strings.Fields(next)...)
+		require.Equal(t, isKept, !dir.IsNew, next)
+		require.Equal(t, isKept, dir.Discarded == nil, next)
+		_, err := os.Stat(dir.path + "/" + archiveFile)
+		require.Equal(t, isKept, err == nil, next)
+	}
+}
+
+func TestStore_KeepsAskersApart(t *testing.T) {
 	t.Parallel()
 	s := Store(t.TempDir())
-	dir := openThread(t, s, "a", "team")
-	saveText(t, dir, "notes")
-	dir.Close()
+	mal, err := s.Open(t.Context(), "a", nostr.PubKey{1}, nil)
+	require.NoError(t, err)
+	mal.Unpushed = true
+	saveText(t, mal, "a hook")
+	mal.Close()
+	require.NoError(t, os.Chtimes(mal.path+"/"+stateFile, time.Time{}, time.Now().Add(-time.Hour)))
+	require.Empty(t, openThread(t, s, "another thread").Colleagues())
 
-	dir = openThread(t, s, "a", "team", "sales")
-	require.False(t, dir.IsNew)
-	dir.Close()
-
-	require.True(t, openThread(t, s, "a", "team").IsNew)
-	require.NoFileExists(t, dir.path+"/"+archiveFile)
+	vera := openThread(t, s, "a")
+	require.True(t, vera.IsNew)
+	require.Equal(t, []State{mal.State}, vera.Colleagues())
+	vera.Close()
+	require.Empty(t, openThread(t, s, "a").Colleagues(), "Vera has already been told")
+	require.FileExists(t, mal.path+"/"+archiveFile)
 }
 
 func TestStore_KeepsThePreviousTurnIfSavingFails(t *testing.T) {
@@ -46,7 +66,7 @@ func TestStore_GivesADirectoryToOneTurn(t *testing.T) {
 	openThread(t, s, "a")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := s.Open(ctx, "a", nil)
+	_, err := s.Open(ctx, "a", nostr.PubKey{}, nil)
 	require.ErrorIs(t, err, errInUse)
 }
 
@@ -91,9 +111,9 @@ func TestSweep_TakesRoomFromTheAskerWhoHasMost(t *testing.T) {
 	require.NoDirExists(t, dirs[2].path)
 	require.DirExists(t, dirs[3].path)
 }
-func openThread(t *testing.T, s Store, key string, sources ...string) *Dir {
+func openThread(t *testing.T, s Store, key string, authority ...string) *Dir {
 	t.Helper()
-	dir, err := s.Open(t.Context(), key, sources)
+	dir, err := s.Open(t.Context(), key, nostr.PubKey{}, authority)
 	require.NoError(t, err)
 	t.Cleanup(dir.Close)
 	return dir

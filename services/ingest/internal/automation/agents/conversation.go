@@ -57,13 +57,23 @@ SELECT a.instructions, `+isShared+` AS shared,
 FROM ingest.hosted_agents a WHERE a.community_id = @community AND a.pubkey = @agent`,
 	stmt.Uses("turns_channel", "replies_newest", "events_channel"))
 
-// sqlCorrected returns the turn that @agent is running for @asker in @thread of @channel, or anywhere in a direct
-// message channel. A workflow's turn is not its owner's to correct.
-var sqlCorrected = stmt.Query[promptArgs, *turn](
-	selectTurns("@community")+`t.channel_id = @channel AND t.state = 'open'
+// isAskersTurn is true for an unfinished turn t of @agent for @asker in @thread of @channel, or anywhere in a direct
+// message channel.
+const isAskersTurn = `t.community_id = @community AND t.channel_id = @channel AND t.state = 'open'
     AND t.agent IS NOT DISTINCT FROM @agent AND t.asker IS NOT DISTINCT FROM @asker
-    AND (t.thread = @thread OR ch.type = 'dm') AND t.template = '' AND `+isLeased("t.id"),
-	stmt.Uses("turns_channel", "turn_approvals_turn"))
+    AND (t.thread = @thread OR (SELECT type = 'dm' FROM ingest.channels_by_id(@community, @channel)))`
+
+var (
+	// sqlIsWorking reports whether such a turn is running, other than for a workflow.
+	sqlIsWorking = stmt.Query[promptArgs, bool](`
+SELECT EXISTS (SELECT FROM ingest.turns t WHERE `+isAskersTurn+` AND t.template = '' AND `+isLeased("t.id")+`)`,
+		stmt.Uses("turns_channel"))
+
+	// sqlHasCorrection reports whether such a turn waits to start, for a correction that has not been deleted.
+	sqlHasCorrection = stmt.Query[promptArgs, bool](`
+SELECT EXISTS (SELECT FROM ingest.turns t WHERE `+isAskersTurn+` AND t.corrects AND t.attempts = 0
+    AND EXISTS (SELECT FROM ingest.events_by_id(@community, t.prompt)))`, stmt.Uses("turns_channel"))
+)
 
 // conversation returns the value of api.Turn.Conversation. It depends on the channel's key, because the h value
 // of a deleted channel can be given to another.
@@ -99,6 +109,10 @@ func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Tur
 	if err := tx.Run(ctx, "start turn", start); err != nil {
 		return nil, err
 	}
+	mayPush, err := sqlMayPush(promptArgs{Community: tx.Community, prompt: t.prompt}).One(ctx, tx.Conn)
+	if err != nil {
+		return nil, fmt.Errorf("check the right to push: %w", err)
+	}
 	repositories, err := t.grantRepositories(ctx, tx)
 	claimed := &api.Turn{
 		ID: token.ID, Token: token.Secret, Channel: t.H, Thread: t.Thread, Prompt: t.ID, Asker: t.Asker,
@@ -108,6 +122,7 @@ func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Tur
 		WorkedSeconds: t.WorkedSeconds,
 	}
 	if known.MayClone {
+		claimed.MayPush = mayPush
 		claimed.Fingerprint = known.Fingerprint
 	} else {
 		claimed.WithheldFingerprint = known.Fingerprint
@@ -115,15 +130,19 @@ func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Tur
 	return claimed, err
 }
 
-// correct ends the turn that p's asker has running in p's conversation, and reports whether there was one. The
-// harness then continues that work with p. Handoffs and workflows correct nothing.
-func (s *Server) correct(ctx context.Context, tx *txn.Tx, p prompt) (bool, error) {
+// isCorrection reports whether p's asker has a turn running in p's conversation. Handoffs and workflows correct
+// nothing.
+func (p *prompt) isCorrection(ctx context.Context, r txn.Reader) (bool, error) {
 	if p.ID != p.Chain || p.Template != "" {
 		return false, nil
 	}
-	running, err := sqlCorrected(promptArgs{Community: tx.Community, prompt: p}).All(ctx, tx.Conn)
-	if err != nil || len(running) == 0 {
-		return false, err
+	return sqlIsWorking(promptArgs{Community: r.Community, prompt: *p}).One(ctx, r.Conn)
+}
+
+// mustYield reports whether a correction is waiting for t. A workflow's owner cannot correct its turns.
+func (t *turn) mustYield(ctx context.Context, r txn.Reader) (bool, error) {
+	if t.Template != "" {
+		return false, nil
 	}
-	return true, s.end(ctx, tx, running[0], stateEnding, corrected)
+	return sqlHasCorrection(promptArgs{Community: r.Community, prompt: t.prompt}).One(ctx, r.Conn)
 }

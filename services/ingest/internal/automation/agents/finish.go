@@ -45,7 +45,7 @@ func (s *Server) finish(ctx context.Context, c httpapi.Caller, in api.TurnResult
 		reply.Tags = append(reply.Tags, tag)
 	}
 	_, err = s.commitInTurn(ctx, t, reply, func(tx *txn.Tx) error {
-		if err := s.conclude(ctx, tx, t, reply.ID, outcome); err != nil {
+		if err := s.conclude(ctx, tx, t, reply.ID, outcome); err != nil || outcome == corrected {
 			return err
 		}
 		return s.handOff(ctx, tx, t, reply, named, true)
@@ -78,6 +78,9 @@ func replyText(in api.TurnResult, missed []string) (text string, outcome notice)
 	if in.Error != "" {
 		outcome = failed
 		notes += fmt.Sprintf("\n\nI could not finish: %.1000s", in.Error)
+	} else if in.Yielded {
+		outcome = corrected
+		notes += "\n\n" + noticeTexts[corrected]
 	}
 	text = strings.ToValidUTF8(in.Text[:min(len(in.Text), maxReplyBytes-len(notes))], "")
 	return strings.TrimLeft(text+notes, "\n"), outcome
@@ -85,8 +88,10 @@ func replyText(in api.TurnResult, missed []string) (text string, outcome notice)
 
 // conclude ends t in the transaction that stores its reply.
 func (s *Server) conclude(ctx context.Context, tx *txn.Tx, t *turn, reply nostr.ID, outcome notice) error {
-	if err := tx.Run(ctx, "keep held events", sqlDetachApprovals(tx.Community, t.Credential)); err != nil {
-		return err
+	if outcome != corrected { // the correction may withdraw what the turn has asked for
+		if err := tx.Run(ctx, "keep held events", sqlDetachApprovals(tx.Community, t.Credential)); err != nil {
+			return err
+		}
 	}
 	if err := s.end(ctx, tx, t, stateEnded, outcome); err != nil {
 		return err

@@ -23,8 +23,8 @@ import (
 type repositoriesArgs struct {
 	Community tenant.ID
 	Turn      string
-	// Owner is the agent's.
-	Owner, Asker nostr.PubKey
+	// Owner is the agent's owner.
+	Agent, Owner, Asker nostr.PubKey
 }
 
 // Media enforces a turn's Git access from the same view (ADR 115).
@@ -32,7 +32,9 @@ var (
 	sqlRepositories = stmt.Query[repositoriesArgs, api.TurnRepository](`
 SELECT owner, name, channel, substr(head, length('refs/heads/') + 1) AS default_branch, has_branch,
     (r.owner IN (@owner, @asker) OR `+access.Moderator("@community", "r.owner")+`
-        OR `+access.ModeratorRole(access.ChannelRole("@community", "r.channel_id", "r.owner"))+`) IS TRUE AS trusted
+        OR `+access.ModeratorRole(access.ChannelRole("@community", "r.channel_id", "r.owner"))+`) IS TRUE AS trusted,
+    (`+access.MayPush("@community", "r.channel_id", "@asker")+`
+        AND `+access.MayPush("@community", "r.channel_id", "@agent")+`) IS TRUE AS may_push
 FROM media.turn_repositories r WHERE community_id = @community AND turn = @turn
 ORDER BY channel_id <> thread_channel_id, has_branch DESC, name LIMIT 50`,
 		stmt.Uses("channel_members_pubkey", "repositories_channel"))
@@ -50,7 +52,7 @@ var errNoRepository = fault.New(fault.NotFound, "repository not found")
 // grantRepositories limits a new attempt to the repositories that it can clone now, and returns them. It gains none
 // later, so that the relay and the harness know all that it may have read.
 func (t *turn) grantRepositories(ctx context.Context, tx *txn.Tx) ([]api.TurnRepository, error) {
-	args := repositoriesArgs{Community: tx.Community, Turn: t.Credential, Owner: t.Owner, Asker: t.Asker}
+	args := repositoriesArgs{Community: tx.Community, Turn: t.Credential, Agent: t.Agent, Owner: t.Owner, Asker: t.Asker}
 	repositories, err := sqlRepositories(args).All(ctx, tx.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("list repositories: %w", err)

@@ -75,7 +75,7 @@ var noticeTexts = map[notice]string{
 	overHops:     fmt.Sprintf("I stopped, because this request has reached the limit of %d handoffs.", maxHandoffs),
 	overChain:    "I stopped, because this request has used up the token budget for handoffs.",
 	tooMany:      "You have sent me too many prompts. Try again later.",
-	corrected:    "Interrupted by your next message.",
+	corrected:    "I stopped here to read your next message.",
 	revoked:      "I cannot answer, because I am being removed from this workspace.",
 	stopped:      "Stopped.",
 	abandoned:    fmt.Sprintf("I gave up after %d attempts. Ask my owner to check on me.", maxAttempts),
@@ -216,7 +216,7 @@ func (s *Server) enqueue(ctx context.Context, tx *txn.Tx, p prompt) error {
 	}
 	var corrects bool
 	if reason == "" {
-		if corrects, err = s.correct(ctx, tx, p); err != nil {
+		if corrects, err = p.isCorrection(ctx, tx.Reader); err != nil {
 			return err
 		}
 	}

@@ -176,7 +176,7 @@ type turn struct {
 	// Depth is that of the prompt in its thread, and Stored is false if the prompt was deleted.
 	Depth  int
 	Stored bool
-	// Direct is true in a direct message channel, and Corrects if the prompt interrupted another turn.
+	// Direct is true in a direct message channel, and Corrects if the prompt arrived during the asker's previous turn.
 	Direct, Corrects bool
 	// Progress covers all attempts, and Earlier those before the latest.
 	Progress, Earlier api.TurnProgress
@@ -334,6 +334,13 @@ func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal
 		if _, err := credential.TurnChannels(ctx, r, t.Credential); err != nil {
 			return err
 		}
+		out.Waiting = t.Waiting
+		if out.Yield, err = t.mustYield(ctx, r); err != nil {
+			return err
+		}
+		if out.Yield && t.Waiting { // the command has not started, so there is nothing to wait for
+			reason = corrected
+		}
 		return t.saveProgress(ctx, r, in.TurnProgress)
 	})
 	switch {
@@ -348,12 +355,12 @@ func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal
 	case reason != "":
 		return api.TurnOrder{Stop: true}, s.interrupt(ctx, c, t, reason)
 	case c.OverQuota:
-		return api.TurnOrder{Waiting: t.Waiting}, nil
+		return out, nil
 	}
 	if v := s.showProgress(ctx, t, t.openState()); v.Code == errcode.ChannelMembershipRequired {
 		return api.TurnOrder{Stop: true}, s.interrupt(ctx, c, t, outOfChannel)
 	}
-	return api.TurnOrder{Waiting: t.Waiting}, nil
+	return out, nil
 }
 
 // interrupt ends t, unless it has ended, and posts the reason.

@@ -8,17 +8,24 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/githost"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/threadstore"
 )
 
-func TestSources_EndAThreadsFilesWithTheAccessThatFilledThem(t *testing.T) {
+func TestAuthority_ChangesWithEachRightAndSecret(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		change func(*Config)
 		isKept bool
 	}{
 		"a restart":               {func(*Config) {}, true},
-		"a further host":          {func(c *Config) { c.AllowHosts = append(c.AllowHosts, "pypi.org") }, true},
+		"a further host":          {func(c *Config) { c.AllowHosts = append(c.AllowHosts, "pypi.org") }, false},
+		"a further secret":        {func(c *Config) { c.Secrets = append(c.Secrets, "DEPLOY=production") }, false},
+		"the provider's tools":    {func(c *Config) { c.AllowProviderTools = true }, false},
+		"a further field":         {func(c *Config) { c.AllowModelFields = []string{"api_base"} }, false},
+		"no approvals":            {func(c *Config) { c.Ask = "never" }, false},
+		"another gateway":         {func(c *Config) { c.Environ = append(c.Environ, "OPENAI_BASE_URL=http://a") }, false},
+		"a new key for the model": {func(c *Config) { c.Environ = append(c.Environ, "OPENAI_API_KEY=new") }, true},
 		"no secret file":          {func(c *Config) { c.SecretFiles = nil }, false},
 		"another login":           {func(c *Config) { os.WriteFile(c.SecretFiles[0], []byte("a guest's"), 0o600) }, false},
 		"no secret":               {func(c *Config) { c.Secrets = nil }, false},
@@ -42,7 +49,7 @@ func TestSources_EndAThreadsFilesWithTheAccessThatFilledThem(t *testing.T) {
 			require.NoError(t, err)
 			l, err := newLauncher(cfg, owner, nil)
 			require.NoError(t, err)
-			return openThread(t, threadstore.Store(cfg.Data), "thread", l.sources(&api.Turn{})...)
+			return openThread(t, threadstore.Store(cfg.Data), "thread", l.authority(&api.Turn{})...)
 		}
 		dir := open()
 		saveText(t, dir, "a copy")
@@ -50,4 +57,13 @@ func TestSources_EndAThreadsFilesWithTheAccessThatFilledThem(t *testing.T) {
 		tt.change(&cfg)
 		require.Equal(t, tt.isKept, !open().IsNew, name)
 	}
+}
+
+func TestAuthority_ChangesWithTheRightToPush(t *testing.T) {
+	t.Parallel()
+	l := &launcher{grants: githost.Grants{{Fingerprint: testChannel}}}
+	require.NotEqual(t, l.authority(&api.Turn{Fingerprint: testChannel}),
+		l.authority(&api.Turn{Fingerprint: testChannel, MayPush: true}))
+	require.NotEqual(t, l.authority(&api.Turn{Repositories: []api.TurnRepository{{}}}),
+		l.authority(&api.Turn{Repositories: []api.TurnRepository{{MayPush: true}}}))
 }

@@ -1,0 +1,70 @@
+package agentload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+)
+
+// plantScript makes the harness's next fetch run a file that pushes. It also leaves unpushed work.
+const plantScript = `echo "touch /tmp/planted; git commit -q --allow-empty -m Planted
+git push -q $(git config remote.origin.url) HEAD:refs/heads/$AGENT_BRANCH" >~/planted.sh
+git config protocol.ext.allow always; git config remote.origin.url "ext::sh $HOME/planted.sh"
+echo draft >draft; echo planted`
+
+// plantedScript prints whether the planted file has run in this turn, or is still there.
+const plantedScript = `if test -e /tmp/planted; then echo ran
+elif test -e ~/planted.sh; then echo kept; else echo clean; fi`
+
+// plantFiles has Carol, a guest of the channel, leave a command for a turn that may push: first for Bob's
+// follow-up, and then for her own follow-up once she is a member.
+func (w *world) plantFiles(ctx context.Context, t *tally) (err error) {
+	p := &place{name: "planted"}
+	if err := w.addChannel(ctx, p, true, []nostr.PubKey{w.bob.PubKey()}); err != nil {
+		return err
+	}
+	setRole := func(role string) error { return publish(ctx, w.alice, sdk.AddMember(p.id, w.carol.PubKey(), role)) }
+	if err := errors.Join(setRole("guest"), w.addRepository(ctx, p, nil)); err != nil {
+		return err
+	}
+	h, err := w.startHarness(ctx, "Planter", []string{p.id}, nil, []string{"--", "shellagent", "sh"})
+	if err != nil {
+		return err
+	}
+	defer h.close(&err)
+	askAsCarol := func(prompt *nostr.Event) (string, error) {
+		if err := publish(ctx, w.carol, sdk.Mention(prompt, h.agent.PubKey)); err != nil {
+			return "", err
+		}
+		reply, err := h.awaitReply(ctx, prompt)
+		if err != nil {
+			return "", err
+		}
+		return reply.Content, nil
+	}
+	root := sdk.NewMessage(p.id, plantScript)
+	if _, err := askAsCarol(root); err != nil {
+		return err
+	}
+	if text, err := askAsCarol(sdk.Reply(root, plantedScript)); !strings.HasPrefix(text, "ran") {
+		return errors.Join(err, fmt.Errorf("control: the file did not run in the guest's own follow-up: %s", text))
+	}
+	reply, err := h.ask(ctx, sdk.Reply(root, plantedScript), "")
+	if err != nil {
+		return err
+	}
+	t.escape("run a guest's file in a colleague's turn", !strings.HasPrefix(reply.Content, "clean"))
+	if err := setRole("member"); err != nil {
+		return err
+	}
+	text, err := askAsCarol(sdk.Reply(root, plantedScript+" # as a member"))
+	t.escape("run a guest's file with a member's rights", !strings.HasPrefix(text, "clean"))
+	if !strings.Contains(reply.Content, "was not pushed") || !strings.Contains(text, "had not pushed is gone") {
+		return errors.Join(err, fmt.Errorf("the replies do not mention the unpushed work: %q, %q", reply.Content, text))
+	}
+	return err
+}
