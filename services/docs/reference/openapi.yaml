@@ -6023,7 +6023,10 @@ components:
           description: continues is true if the agent has worked in this conversation before.
         corrects:
           type: boolean
-          description: corrects is true if the prompt interrupted the conversation's previous turn.
+          description: corrects is true if the prompt arrived during the asker's previous turn in the conversation. That turn may have yielded to it.
+        may_push:
+          type: boolean
+          description: may_push is true if both the asker and the agent could push to the repositories of channel when the turn started. The relay checks each push again.
         branch:
           type: string
           description: branch is the short name of the only branch that the credential can push.
@@ -6079,6 +6082,9 @@ components:
         waiting:
           type: boolean
           description: waiting is true while one of the turn's approvals is pending. The approval's deadline then replaces any timeout of the harness.
+        yield:
+          type: boolean
+          description: yield is true if the asker has sent a newer prompt in the conversation. The harness should let the running command complete, and then finish the turn with TurnResult.Yielded.
       type: object
       required: [stop]
       description: TurnOrder tells a harness whether to go on.
@@ -6122,6 +6128,9 @@ components:
         has_branch:
           type: boolean
           description: has_branch is true if the turn's branch exists in the repository.
+        may_push:
+          type: boolean
+          description: may_push is like Turn.MayPush, for the repository's channel.
         trusted:
           type: boolean
           description: trusted is true if owner is the agent's owner, the asker, or an admin of the repository's channel or of the community. Any member can create a repository, so a harness must not apply another one's settings by itself.
@@ -6136,6 +6145,9 @@ components:
         error:
           type: string
           description: error is set if the turn failed. The relay adds up to 1,000 characters of it to the reply.
+        yielded:
+          type: boolean
+          description: yielded is true if the turn stopped early because of TurnOrder.Yield. The reply then says so and hands off to no agent, and the turn's pending approvals expire.
         progress:
           $ref: '#/components/schemas/TurnProgress'
           description: progress is the last snapshot, which becomes the turn's record. The default is the snapshot from the last renewal.

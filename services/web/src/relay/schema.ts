@@ -5380,8 +5380,10 @@ export interface components {
             worked_seconds?: number;
             /** @description continues is true if the agent has worked in this conversation before. */
             continues?: boolean;
-            /** @description corrects is true if the prompt interrupted the conversation's previous turn. */
+            /** @description corrects is true if the prompt arrived during the asker's previous turn in the conversation. That turn may have yielded to it. */
             corrects?: boolean;
+            /** @description may_push is true if both the asker and the agent could push to the repositories of channel when the turn started. The relay checks each push again. */
+            may_push?: boolean;
             /** @description branch is the short name of the only branch that the credential can push. */
             branch: string;
             /** @description repositories lists the repositories that the credential can clone, up to 50. Those of channel come first. */
@@ -5412,6 +5414,8 @@ export interface components {
             stop: boolean;
             /** @description waiting is true while one of the turn's approvals is pending. The approval's deadline then replaces any timeout of the harness. */
             waiting?: boolean;
+            /** @description yield is true if the asker has sent a newer prompt in the conversation. The harness should let the running command complete, and then finish the turn with TurnResult.Yielded. */
+            yield?: boolean;
         };
         /** @description TurnProgress is a snapshot of a turn's work, as the agent reported it. */
         TurnProgress: {
@@ -5444,6 +5448,8 @@ export interface components {
             default_branch: string;
             /** @description has_branch is true if the turn's branch exists in the repository. */
             has_branch?: boolean;
+            /** @description may_push is like Turn.MayPush, for the repository's channel. */
+            may_push?: boolean;
             /** @description trusted is true if owner is the agent's owner, the asker, or an admin of the repository's channel or of the community. Any member can create a repository, so a harness must not apply another one's settings by itself. */
             trusted?: boolean;
         };
@@ -5453,6 +5459,8 @@ export interface components {
             text: string;
             /** @description error is set if the turn failed. The relay adds up to 1,000 characters of it to the reply. */
             error?: string;
+            /** @description yielded is true if the turn stopped early because of TurnOrder.Yield. The reply then says so and hands off to no agent, and the turn's pending approvals expire. */
+            yielded?: boolean;
             /** @description progress is the last snapshot, which becomes the turn's record. The default is the snapshot from the last renewal. */
             progress?: components["schemas"]["TurnProgress"];
             /** @description attachments are NIP-92 imeta tags, for files that the turn uploaded. */
