@@ -98,7 +98,7 @@ DELETE FROM ingest.agents WHERE owner = ANY ($2::bytea[]) AND community_id = $1 
 // sqlStopTurns also expires the approvals that the turns have asked for, which can outlast their turns.
 var sqlStopTurns = stmt.Exec2[tenant.ID, [][]byte](`
 WITH approvals AS (
-    UPDATE ingest.turn_approvals a SET expires_at = least(a.expires_at, now())
+    UPDATE ingest.turn_approvals a SET expires_at = least(a.expires_at, public.confirmed_now())
     WHERE a.community_id = $1 AND a.status = 'pending' AND EXISTS (
         SELECT FROM ingest.turns_by_key($1, a.agent, a.prompt) AS t WHERE t.asker = ANY ($2::bytea[])))
 UPDATE ingest.turns SET state = 'ending', notice = 'stopped', template = ''
