@@ -76,7 +76,7 @@ func TestInvite_DefaultLifetime(t *testing.T) {
 	require.WithinDuration(t, time.Now().Add(channel.MaxInviteTTL), expires, time.Minute)
 }
 
-func TestInvite_InvalidWhileCreatorsOwnerIsBanned(t *testing.T) {
+func TestInvite_RevokedWhenCreatorsOwnerIsBanned(t *testing.T) {
 	h := newChannelFixture(t, nostrtest.Tag("private"))
 	ctx, bot := t.Context(), nostrtest.PubKey("bot")
 	h.PutMember(h.Community, "bot", policy.RoleAdmin)
@@ -101,6 +101,7 @@ func TestInvite_InvalidWhileCreatorsOwnerIsBanned(t *testing.T) {
 	h.Moderate(moderation.UnbanPubKey(nostrtest.PubKey("bob")))
 	_, err = h.Members.ClaimInvite(ctx,
 		membership.Claim{Community: h.Community, PubKey: nostrtest.PubKey("carol"), Code: invite.Code})
-	require.NoError(t, err, "the invite is valid again after the unban")
-	h.mustSend("carol", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
+	require.ErrorIs(t, err, membership.ErrInviteInvalid, "the unban must not revive the invite")
+	v, _ = h.send("carol", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
+	require.Equal(t, channel.JoinDenied, v)
 }
