@@ -274,5 +274,5 @@ func followsExternalIDs(co *company) {
 	require.ErrorContains(co, err, "deactivated")
 	co.signIn("bob")
 	scim("bob")
-	require.ErrorContains(co, co.enter(keys["bob"]), lapsedMessage)
+	require.ErrorContains(co, co.enter(keys["bob"]), "banned")
 }
