@@ -217,6 +217,26 @@ func TestCorrection_WaitsUntilTheTurnYields(t *testing.T) {
 	require.Zero(t, next.renew(), "a colleague's prompt waits for the whole turn")
 }
 
+func TestCorrection_StopsATurnThatOnlyWaitsForAnApproval(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "shop", "open", "bob")
+	turn := f.ask("bob", f.create("alice", api.AgentSettings{Name: "Helper", Anyone: true}, "shop"), "shop")
+	model, err := f.Bearer(turn.Token)
+	require.NoError(t, err)
+	_, err = api.RequestApproval.Call(t.Context(), model, api.ToolApprovalRequest{Tool: "deploy"})
+	require.NoError(t, err)
+	f.MustSend("bob", nostr.KindChat, "shop", nostrtest.Tag("e", turn.Thread.String(), "", "reply"))
+	f.SettleAgents()
+
+	renewal := api.TurnRenewal{Turn: turn.ID}
+	renewal.Tools = []api.TurnStep{{Title: "test", Status: api.StepInProgress}, {Title: "deploy"}}
+	order, err := api.RenewTurn.Call(t.Context(), turn.runner, renewal)
+	require.NoError(t, err)
+	require.Equal(t, api.TurnOrder{Waiting: true, Yield: true}, order)
+	require.True(t, turn.renew().Stop)
+}
+
 func TestClaim_SaysWhetherTheAskerMayPush(t *testing.T) {
 	t.Parallel()
 	f := newAgentsFixture(t)
