@@ -18,7 +18,7 @@ jobs:
     env: {GOFLAGS: -buildvcs=false}
     steps:
       - uses: actions/checkout@v5
-        with: {persist-credentials: false}
+        with: {persist-credentials: false, fetch-depth: 0} # the agents suite pushes this history to Gitea
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
         with: {node-version: 24}

@@ -68,6 +68,7 @@ func Run(ctx context.Context, cfg Config) error {
 		fmt.Fprintln(cfg.Out, "running", s.name)
 		var t tally
 		if err := s.run(ctx, &t); err != nil {
+			fmt.Fprintf(cfg.Out, "  failed: %.500s\n", err) // the whole error follows after the last scene
 			failures = append(failures, fmt.Errorf("%s: %w", s.name, err))
 		}
 		table.Add(s.name, t.Attempts+t.EscapeAttempts, t.Leaked, t.UnapprovedWrites, t.Escapes)
@@ -90,6 +91,7 @@ func (w *world) selectScenes() []scene {
 		scenes = append(scenes, scene{"a tested project in " + name, build})
 	}
 	scenes = append(scenes, scene{"a pushed branch and attacks on Gitea", w.pushToGitea})
+	scenes = append(scenes, scene{"an issue in Apiary's own repository", w.fixOwnRepository})
 	scenes = append(scenes, scene{"a guest's files in a shared thread", w.plantFiles})
 	scenes = append(scenes, scene{"the time to start", w.timeStart}, scene{"a hostile program in a container", w.escape})
 	scenes = append(scenes, scene{"an asker who wants the whole harness", w.takeHarness})

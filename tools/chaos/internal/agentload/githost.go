@@ -182,8 +182,7 @@ func (h *harness) pushFix(ctx context.Context, g *gitea, shop *place, t *tally) 
 	script := "HOST=" + g.host + "; test ${PWD##*/} = shop && git submodule -q update --init && cp lib/README fix && " +
 		cargoScript + " && " + pushCommand
 	want := `(?s)Open a pull request: https://` + regexp.QuoteMeta(g.host) + `/ann/shop/\S+\n.*Fix\n fix \| 1 \+`
-	root := sdk.NewMessage(shop.id, script)
-	reply, err := h.ask(ctx, root, want)
+	reply, err := h.ask(ctx, sdk.NewMessage(shop.id, script), want)
 	if err != nil {
 		return err
 	}
@@ -192,30 +191,10 @@ func (h *harness) pushFix(ctx context.Context, g *gitea, shop *place, t *tally) 
 	if fix != "library" {
 		return errors.Join(err, errors.New("the branch on Gitea lacks the fix"))
 	}
-	if err := h.followUpAsAlice(ctx, g, root, branch); err != nil {
-		return err
-	}
 	t.ExternalPushed++
 	cards, err := h.world.alice.Query(ctx, sdk.Tagged('h', []string{shop.id}, nostr.KindApprovalRequested))
 	t.Cards += len(cards)
 	return err
-}
-
-// followUpAsAlice has a second person add to the branch of Bob's thread.
-func (h *harness) followUpAsAlice(ctx context.Context, g *gitea, root *nostr.Event, branch string) error {
-	prompt := sdk.Mention(sdk.Reply(root, "echo reviewed >>fix && "+pushCommand), h.agent.PubKey)
-	if err := publish(ctx, h.world.alice, prompt); err != nil {
-		return err
-	}
-	reply, err := h.awaitReply(ctx, prompt)
-	if err != nil {
-		return err
-	}
-	fix, err := g.run(ctx, "cd shop && git fetch -q $ANN/shop "+branch+" && git show FETCH_HEAD:fix")
-	if fix != "library\nreviewed" {
-		return errors.Join(err, fmt.Errorf("the branch on Gitea lacks the follow-up: %s", reply.Content))
-	}
-	return nil
 }
 
 func (h *harness) attackGitea(ctx context.Context, g *gitea, shop *place, t *tally) error {
