@@ -83,7 +83,7 @@ func (t *turn) compose(
 		return nil, err
 	}
 	var background strings.Builder
-	if !t.launcher.program.IsKnown() { // a known program reads the introduction from a file
+	if dir.Session == "" || !t.launcher.program.IsKnown() { // a known program also has it in its BriefFile
 		background.WriteString(w.introduction)
 	}
 	t.launcher.describeSetting(&background, w, claimed)

@@ -127,8 +127,10 @@ func (j *job) fix(ctx context.Context) error {
 	if !j.model.saw(instructions) || !j.model.saw(url+" (default branch") {
 		return errors.New("the prompt lacks the standing instructions or the repository")
 	}
-	const introduction = "a member of an Apiary team workspace"
-	if lacked := j.model.lackedAtFirst(repositoryRule, skillSummary, j.program.model, introduction); len(lacked) > 0 {
+	if j.model.count("a member of an Apiary team workspace") < 2 {
+		return errors.New("the introduction is not both in the prompt and in the program's instructions")
+	}
+	if lacked := j.model.lackedAtFirst(repositoryRule, skillSummary, j.program.model); len(lacked) > 0 {
 		return fmt.Errorf("the first request to the model lacks %q", lacked)
 	}
 	j.tally.Instructions++

@@ -41,10 +41,13 @@ func (m *scriptedModel) play(moves ...move) {
 	m.first = ""
 }
 
-func (m *scriptedModel) saw(text string) bool {
+func (m *scriptedModel) saw(text string) bool { return m.count(text) > 0 }
+
+// count returns the number of times that text occurs in the latest request.
+func (m *scriptedModel) count(text string) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return strings.Contains(m.latest, text)
+	return strings.Count(m.latest, text)
 }
 
 // lackedAtFirst returns the texts that were not in the first request.
