@@ -73,6 +73,15 @@ func TestPrompt_QueueCountsAPersonWithTheirAgents(t *testing.T) {
 	require.Len(t, f.turns("general"), 20)
 }
 
+func TestVanish_DeletesTheTurnsThatCountTowardThePerson(t *testing.T) {
+	t.Parallel()
+	f, agent := newSharedAgent(t, 0)
+	f.ask("bot", agent, "general").finish("done")
+	f.ask("carol", agent, "general").finish("done")
+	f.MustSend("bob", nostr.KindVanish, "", nostrtest.Tag("relay", "ALL_RELAYS"))
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.turns`))
+}
+
 func TestBudget_KeepsAQuarterFromEachPerson(t *testing.T) {
 	t.Parallel()
 	for name, used := range map[string]int64{"at the share": 350, "far beyond the budget": 50_000} {

@@ -75,15 +75,17 @@ UPDATE ingest.hosted_agents SET prompters = array_remove(array_replace(prompters
 WHERE community_id = $1 AND $2 = ANY (prompters)`,
 	stmt.Uses("hosted_agents_pkey"))
 
-// sqlForgetUser deletes the turns that user $2 asked for, and the user's agents. An erased user can
-// itself be a hosted agent.
+// sqlForgetUser deletes the turns that user $2 or their agents asked for, and the user's agents. An
+// erased user can itself be a hosted agent.
 var sqlForgetUser = stmt.Exec2[tenant.ID, nostr.PubKey](`
-WITH asked AS (DELETE FROM ingest.turns WHERE asker = $2 AND community_id = $1), owned AS (
+WITH asked AS (DELETE FROM ingest.turns WHERE asker = $2 AND community_id = $1), delegated AS (
+    DELETE FROM ingest.turns WHERE person = $2 AND community_id = $1 AND asker IS DISTINCT FROM $2
+), owned AS (
     DELETE FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = ANY (ARRAY(
         SELECT pubkey FROM ingest.agents WHERE owner = $2 AND community_id = $1) || $2::bytea)
     RETURNING pubkey)
 DELETE FROM ingest.credentials WHERE community_id = $1 AND issuer = ANY (ARRAY(SELECT pubkey FROM owned))`,
-	stmt.Uses("agents_owner", "credentials_issuer", "turns_asker"), stmt.ScansCommunity("hosted_agents"))
+	stmt.Uses("agents_owner", "credentials_issuer", "turns_asker", "turns_person"), stmt.ScansCommunity("hosted_agents"))
 
 var sqlOwner = stmt.Query2[tenant.ID, nostr.PubKey, nostr.PubKey](`
 SELECT ` + access.OwnerOf("$1", "$2") + ` FROM ingest.hosted_agents WHERE community_id = $1 AND pubkey = $2`)

@@ -34,9 +34,8 @@ const (
 	// maxApprovals limits the cards of all attempts at one prompt.
 	maxApprovals = 100
 
-	ofPrompt = `
-FROM ingest.turn_approvals WHERE community_id = @community AND agent = @agent AND prompt = @prompt`
-	ofTurn = ofPrompt + ` AND turn = @turn`
+	ofTurn = `
+FROM ingest.turn_approvals WHERE community_id = @community AND agent = @agent AND prompt = @prompt AND turn = @turn`
 )
 
 type approvalArgs struct {
@@ -47,8 +46,8 @@ type approvalArgs struct {
 var sqlApproval = stmt.Query[approvalArgs, api.TurnApproval](`
 SELECT encode(id, 'hex') AS id, status, result` + ofTurn + ` AND id = @id`)
 
-var sqlCountApprovals = stmt.Query[attempt, int](`
-SELECT count(*)`+ofPrompt,
+var sqlCountApprovals = stmt.Query3[tenant.ID, nostr.PubKey, nostr.ID, int](`
+SELECT count(*) FROM ingest.turn_approvals WHERE community_id = $1 AND agent = $2 AND prompt = $3`,
 	stmt.Uses("turn_approvals_turn"))
 
 type openedConversation struct {
@@ -272,7 +271,7 @@ func ask(ctx context.Context, tx *txn.Tx, t *turn, q request) error {
 	if err != nil {
 		return err
 	}
-	count, err := sqlCountApprovals(t.attempt()).One(ctx, tx.Conn)
+	count, err := sqlCountApprovals(t.Community, t.Agent, t.ID).One(ctx, tx.Conn)
 	switch {
 	case err != nil:
 		return err
