@@ -48,7 +48,7 @@ ORDER BY a.created_at`, stmt.Scans("relay_keys"))
 var sqlFinish = stmt.Exec1[nostr.PubKey](`
 UPDATE ingest.relay_keys SET active_until = NULL
 WHERE active_until < now() AND EXISTS (SELECT FROM ingest.relay_keys WHERE pubkey = $1 AND state = 'current')`,
-	stmt.Scans("relay_keys"), stmt.WallClock("using a key records it again"))
+	stmt.Scans("relay_keys"), stmt.WallClock("deletes nothing"))
 
 // relayKinds are the kinds that clients cannot publish. Re-signing any other kind would let the
 // holder of a leaked key obtain signatures from the new one.
