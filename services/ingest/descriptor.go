@@ -18,6 +18,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/declaration"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/diagnose"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 )
 
 // Describe returns the descriptor of the service. cfg is read when the service is constructed.
@@ -89,6 +90,10 @@ func Describe(cfg *Config) boot.Descriptor {
 // registerKeys compares the replica's keys with the database, and starts the rotations that its
 // settings ask for.
 func (s *Service) registerKeys(ctx context.Context, conn *pgx.Conn) error {
+	// A replica that is going to exit must not retire a key, because that stops the running ones.
+	if err := s.keyring.Check(ctx, conn, s.cfg.PreviousEscrowID, account.SecretIDs); err != nil {
+		return err
+	}
 	if err := s.relayKeys.Register(ctx, conn); err != nil {
 		return err
 	}

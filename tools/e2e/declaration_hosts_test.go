@@ -66,6 +66,7 @@ func confinesConflict(d *declaredCompany) {
 	require.Contains(d, out[1].Conflict, "it is an alias of "+second)
 	require.Equal(d, "created", out[3].Status)
 	require.Equal(d, api.AccessClosed, d.accessOf(d.host))
+	require.Equal(d, "owner", d.role("founder"), "the community had no members")
 	require.Equal(d, api.AccessClosed, d.accessOf(second), "one of its hosts is declared as closed")
 	const conflicts = `SELECT FROM ingest.declaration_problems WHERE conflict <> '' AND @community::bigint > 0`
 	require.EqualValues(d, 2, d.count(conflicts))

@@ -91,6 +91,8 @@ func TestServe_RefusesKeysThatAreNotCurrent(t *testing.T) {
 		require.NotEmpty(t, remedy, setting)
 		rotation = append(rotation, setting+next, remedy)
 	}
+	s.refusal(rotation[0], rotation[1], rotation[4])
+	s.while(func() {}) // a rotation that was refused in part has retired nothing
 	s.while(func() {}, rotation...)
 
 	// Without its two flags, each key falls back to its file, as after a rollback of the settings.

@@ -11,6 +11,7 @@ import (
 	"filippo.io/age"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
@@ -56,7 +57,11 @@ func (r *Relay) Backup(
 		if err := m.checkBackupKeys(); err != nil {
 			return err
 		}
-		if err := r.warnOfEscrowSecrets(ctx, tx, m); err != nil {
+		var only tenant.ID
+		if !m.Full {
+			only = m.Communities[0].ID
+		}
+		if err := r.warnOfEscrowSecrets(ctx, tx, m, only); err != nil {
 			return err
 		}
 		// A database with a full disk must still be able to be backed up.

@@ -189,20 +189,17 @@ func (m *Manifest) queueKeyStates(b *pgx.Batch) {
 	}
 }
 
-// warnOfEscrowSecrets warns if m's escrow secrets cannot decrypt all values of its communities.
-func (r *Relay) warnOfEscrowSecrets(ctx context.Context, tx pgx.Tx, m *Manifest) error {
+// warnOfEscrowSecrets warns if m's escrow secrets cannot decrypt all values of a community, or of
+// all communities if its ID is 0.
+func (r *Relay) warnOfEscrowSecrets(ctx context.Context, tx pgx.Tx, m *Manifest, community tenant.ID) error {
 	if m.Keys == nil {
 		return nil
-	}
-	var community tenant.ID
-	if !m.Full {
-		community = m.Communities[0].ID
 	}
 	var needed []string
 	if err := tx.QueryRow(ctx, sqlEscrowSecrets, community).Scan(&needed); err != nil {
 		return fmt.Errorf("list escrow secrets: %w", err)
 	}
-	held, _ := ingest.EscrowIDs(m.Keys[EscrowKey]) // checkBackupKeys has parsed them
+	held, _ := ingest.EscrowIDs(m.Keys[EscrowKey]) // a malformed value holds no secret
 	missing := slices.DeleteFunc(needed, func(id string) bool { return slices.Contains(held, id) })
 	if len(missing) > 0 {
 		r.Warnf("the archive lacks the escrow secrets with the IDs %s, so some escrowed keys or tokens in it cannot be "+

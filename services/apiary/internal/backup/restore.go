@@ -238,6 +238,11 @@ func (s *restore) run(ctx context.Context) error {
 		if err := s.verify(ctx, c); err != nil {
 			return fmt.Errorf("verify %s: %w", c.Hosts[0], err)
 		}
+		if c.ID != relayLog.ID {
+			if err := s.warnOfEscrowSecrets(ctx, s.tx, &s.archive.Manifest, c.ID); err != nil {
+				return err
+			}
+		}
 		if _, err := s.tx.Exec(ctx, sqlIndexTags, c.ID, 0, maxSequence); err != nil {
 			return fmt.Errorf("index tags: %w", err)
 		}

@@ -9,8 +9,10 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/keystate"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/relaykey"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -85,7 +87,10 @@ func TestKeyring_EncryptsOnlyWithTheCurrentSecret(t *testing.T) {
 		}
 		k, err := escrow.NewKeyring(secrets)
 		require.NoError(t, err)
-		return k, register(t, f, func(ctx context.Context, conn *pgx.Conn) error { return k.Register(ctx, conn, lostID) })
+		checked := k.Check(t.Context(), f.Admin, lostID, account.SecretIDs)
+		err = register(t, f, func(ctx context.Context, conn *pgx.Conn) error { return k.Register(ctx, conn, lostID) })
+		require.Equal(t, err == nil, checked == nil, "Check and Register disagree on %s", names)
+		return k, err
 	}
 	for _, names := range [][]string{{}, {"old"}, {"old", "new"}, {"new", "old"}} {
 		_, err := start("", names...)
@@ -108,6 +113,21 @@ func TestKeyring_EncryptsOnlyWithTheCurrentSecret(t *testing.T) {
 
 	_, err = start(current.HexIDs()[0], "other")
 	require.NoError(t, err, "a lost secret can be replaced")
+}
+
+func TestKeyring_ComparesTheFirstSecretWithStoredValues(t *testing.T) {
+	t.Parallel()
+	f := storetest.New(t)
+	k, err := escrow.NewKeyring(nostrtest.Key("stale").Hex())
+	require.NoError(t, err)
+	check := func(lostID, used string) error {
+		return k.Check(t.Context(), f.Admin, lostID, func(context.Context, stmt.DB) ([]string, error) {
+			return []string{used}, nil
+		})
+	}
+	require.ErrorIs(t, check("", "0a0b0c0d"), keystate.ErrNotCurrent)
+	require.NoError(t, check("0a0b0c0d", "0a0b0c0d"))
+	require.NoError(t, check("", k.HexIDs()[0]))
 }
 
 func TestResign_ReplacesState(t *testing.T) {

@@ -33,8 +33,9 @@ var sqlInsertAlias = stmt.Exec2[string, tenant.ID](`
 INSERT INTO ingest.community_hosts (host, community_id) VALUES ($1, $2) ON CONFLICT DO NOTHING`)
 
 var sqlSetPrimaryHost = stmt.Exec2[string, tenant.ID](`
-UPDATE ingest.community_hosts SET is_primary = (host = $1) WHERE community_id = $2 AND is_primary <> (host = $1)`,
-	stmt.Uses("community_hosts_community"))
+UPDATE ingest.community_hosts SET is_primary = NOT is_primary
+WHERE community_id = $2 AND is_primary IS DISTINCT FROM (host IS NOT DISTINCT FROM $1::text)`,
+	stmt.ScansCommunity("community_hosts"))
 
 var sqlRemoveAlias = stmt.Exec2[string, tenant.ID](`
 DELETE FROM ingest.community_hosts WHERE host = $1 AND community_id = $2 AND NOT is_primary`)

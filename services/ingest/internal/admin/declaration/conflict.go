@@ -1,6 +1,7 @@
 package declaration
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,6 +111,7 @@ func (c *community) yieldTo(other *community) {
 	}
 	if c.Access != nil && isWider(current, *c.Access) {
 		other.Access = c.Access
+		other.owner = cmp.Or(other.owner, c.owner)
 	}
 }
 

@@ -23,10 +23,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/oidc"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/declared"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -215,6 +217,9 @@ func (s *Server) modify(ctx context.Context, id tenant.ID, c *community, source 
 		if err := checkWidening(ctx, tx, c, before); err != nil {
 			return err
 		}
+		if err := addFirstOwner(ctx, tx, c); err != nil {
+			return err
+		}
 		// The provider decides which values of access are possible, so it comes first.
 		var newProvider bool
 		if c.SignIn != nil {
@@ -238,6 +243,19 @@ func (s *Server) modify(ctx context.Context, id tenant.ID, c *community, source 
 		return declared.Write(ctx, tx, after)
 	})
 	return changed, err
+}
+
+// addFirstOwner gives the declared owner a community without members that c closes.
+func addFirstOwner(ctx context.Context, tx *txn.Tx, c *community) error {
+	if c.owner == nil || c.Access == nil || *c.Access != api.AccessClosed || tx.CommunityState().Closed {
+		return nil
+	}
+	if hasMembers, err := settings.HasMembers(ctx, tx); err != nil || hasMembers {
+		return err
+	}
+	tx.Audit(audit.MemberAdded, audit.User(*c.owner).With("role", string(policy.RoleOwner)))
+	_, err := membership.Upsert(ctx, tx, *c.owner, policy.RoleOwner)
+	return err
 }
 
 // describe lists the parts for the audit log, which has its own records of aliases.

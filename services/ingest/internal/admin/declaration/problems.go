@@ -19,7 +19,8 @@ const isRecent = `since > now() - interval '7 days'`
 // the declared hosts.
 var sqlForgetProblems = stmt.Exec1[[]string](`
 DELETE FROM ingest.declaration_problems WHERE conflict <> '' OR NOT `+isRecent+`
-    OR array_position($1::text[], host) IS NOT NULL`, stmt.Scans("declaration_problems"))
+    OR array_position($1::text[], host) IS NOT NULL`,
+	stmt.Scans("declaration_problems"), stmt.WallClock("only forgets a warning"))
 
 var sqlRecordProblem = stmt.Exec2[string, string](`
 INSERT INTO ingest.declaration_problems (host, conflict) VALUES ($1, $2)

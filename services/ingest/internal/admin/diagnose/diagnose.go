@@ -71,8 +71,7 @@ FROM commitlog.departures d WHERE state = 'sealed' AND changed_at < now() - inte
 	stmt.Scans("departures"), stmt.Uses("community_hosts_community"), stmt.WallClock("only reports"))
 
 // A key that came with a restore has no retired_at, and is reported only if the re-signing is
-// overdue.
-// sqlBackups reports a backup that is older than 36 hours.
+// overdue. sqlBackups reports a backup that is older than 36 hours.
 var sqlKeyRotations = stmt.Query0[findingRow](`
 SELECT false AS is_error,
     format('the rotation from the relay key %s has not finished', encode(pubkey, 'hex')) AS problem,

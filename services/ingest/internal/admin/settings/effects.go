@@ -93,15 +93,30 @@ func applyEffects(ctx context.Context, tx *txn.Tx, changed *api.Settings) error 
 	return tx.BumpACL(ctx)
 }
 
+// HasMembers reports whether someone could use the community if it were closed.
+func HasMembers(ctx context.Context, tx *txn.Tx) (bool, error) {
+	hasMembers, err := sqlHasMembers(tx.Community).One(ctx, tx.Conn)
+	if err != nil {
+		return false, fmt.Errorf("check for members: %w", err)
+	}
+	return hasMembers, nil
+}
+
+// checkClosing returns ErrNoMembers if changed would lock everyone out. A declaration is exempt,
+// because no community may stay more open than declared.
+func checkClosing(ctx context.Context, tx *txn.Tx, changed *api.Settings) error {
+	if changed.Access == nil || *changed.Access != api.AccessClosed {
+		return nil
+	}
+	hasMembers, err := HasMembers(ctx, tx)
+	if err == nil && !hasMembers {
+		return ErrNoMembers
+	}
+	return err
+}
+
 func changeAccess(ctx context.Context, tx *txn.Tx, access api.Access) error {
 	if access == api.AccessClosed {
-		var hasMembers bool
-		if err := sqlHasMembers(tx.Community).Scan(ctx, tx.Conn, &hasMembers); err != nil {
-			return fmt.Errorf("check for members: %w", err)
-		}
-		if !hasMembers {
-			return ErrNoMembers
-		}
 		return nil
 	}
 	var required bool

@@ -1,9 +1,12 @@
 package account
 
 import (
+	"bytes"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -16,7 +19,8 @@ const (
 	purposeClientSecret = "client secret"
 )
 
-// These statements read whole tables. They run only during a rotation and for "apiary doctor".
+// These statements read whole tables. They run only at the first start, during a rotation and for
+// "apiary doctor".
 
 var sqlStalePeople = stmt.Query2[[][]byte, int, *personRow](`
 SELECT `+personColumns+` FROM ingest.people p
@@ -27,22 +31,13 @@ var sqlStaleProviders = stmt.Query2[[][]byte, int, *providerRow](`
 SELECT `+providerColumns+` FROM ingest.identity_providers p
 WHERE substr(p.client_secret, 1, 4) = ANY ($1::bytea[]) LIMIT $2`, stmt.Scans("identity_providers"))
 
-type secretsInUseRow struct {
-	Previous bool
-	Unknown  bool
-}
-
-// sqlSecretsInUse finds values under one of the previous secrets $1, and values under none of the
-// secrets $2.
-var sqlSecretsInUse = stmt.Query2[[][]byte, [][]byte, secretsInUseRow](`
-SELECT coalesce(bool_or(id = ANY ($1::bytea[])), false) AS previous, coalesce(bool_or(id <> ALL ($2::bytea[])),
-    false) AS unknown
-FROM (
+var sqlSecretsInUse = stmt.Query0[string](`
+SELECT encode(id, 'hex') AS id FROM (
     SELECT substr(client_secret, 1, 4) FROM ingest.identity_providers
     UNION SELECT substr(escrowed_key, 1, 4) FROM ingest.people WHERE escrowed_key IS NOT NULL
     UNION SELECT substr(refresh_token, 1, 4) FROM ingest.people WHERE refresh_token IS NOT NULL
     UNION SELECT substr(sealed_key, 1, 4) FROM ingest.hosted_agents
-) AS used (id)`, stmt.Scans("hosted_agents", "identity_providers", "people"))
+) AS used (id) WHERE id IS NOT NULL`, stmt.Scans("hosted_agents", "identity_providers", "people"))
 
 // A value that has changed since it was read is left alone.
 
@@ -112,9 +107,21 @@ func (s *Store) Reseal(ctx context.Context, limit int) (changed int, err error) 
 // SecretsInUse reports whether any stored value depends on a previous secret, and whether any depends
 // on a secret that this replica does not have.
 func (s *Store) SecretsInUse(ctx context.Context) (previous, unknown bool, err error) {
-	var row secretsInUseRow
-	err = sqlSecretsInUse(s.keyring.PreviousIDs(), s.keyring.IDs()).Scan(ctx, s.db.Pool, &row)
-	previous = row.Previous
-	unknown = row.Unknown
+	used, err := SecretIDs(ctx, s.db.Pool)
+	for _, text := range used {
+		id, _ := hex.DecodeString(text) // Postgres has encoded it
+		isID := func(other []byte) bool { return bytes.Equal(other, id) }
+		previous = previous || slices.ContainsFunc(s.keyring.PreviousIDs(), isID)
+		unknown = unknown || !slices.ContainsFunc(s.keyring.IDs(), isID)
+	}
 	return previous, unknown, err
+}
+
+// SecretIDs returns the IDs of the secrets that have sealed stored values, in hex.
+func SecretIDs(ctx context.Context, db stmt.DB) ([]string, error) {
+	ids, err := sqlSecretsInUse().All(ctx, db)
+	if err != nil {
+		return nil, fmt.Errorf("list the escrow secrets in use: %w", err)
+	}
+	return ids, nil
 }

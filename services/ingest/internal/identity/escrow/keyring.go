@@ -19,6 +19,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/keystate"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
 // A sealed value is the secret's ID, a nonce and the XChaCha20-Poly1305 ciphertext.
@@ -125,6 +126,50 @@ func (k *Keyring) PreviousIDs() [][]byte {
 	return slices.Delete(k.IDs(), current, min(current+1, len(k.ids)))
 }
 
+// Check fails if Register would, and changes nothing. inUse returns the IDs of the
+// secrets that have sealed stored values. They decide while the database has no current secret, as
+// after an upgrade or a restore from release 0.5.0.
+func (k *Keyring) Check(ctx context.Context, db stmt.DB, lostID string, inUse IDLister) error {
+	states, err := keystate.Escrow.Read(ctx, db)
+	if err != nil {
+		return err
+	}
+	ids := k.HexIDs()
+	isNamed := func(id string) bool { return id == lostID || slices.Contains(ids, id) }
+	first := k.firstID()
+	current := states.Current()
+	if current == "" && first != "" {
+		used, err := inUse(ctx, db)
+		if err != nil {
+			return err
+		}
+		if len(used) > 0 && !slices.ContainsFunc(used, isNamed) {
+			current = used[0]
+			states[current] = keystate.Current
+		}
+	}
+	mayReplace := first != "" && states[first] != keystate.Retired && isNamed(current)
+	if slices.Contains(ids, current) || mayReplace {
+		return nil
+	}
+	if err := keystate.Escrow.Check(states, first); err != nil {
+		return fmt.Errorf("%w; set --ingest.escrow-secret to the current secret, or to a new one, a comma and the "+
+			"current one; if the current secret is lost, give up its data with --ingest.previous-escrow-id=%s", err, current)
+	}
+	return nil
+}
+
+// IDLister returns IDs of secrets, in hex.
+type IDLister func(context.Context, stmt.DB) ([]string, error)
+
+// firstID returns "" if there is no secret.
+func (k *Keyring) firstID() string {
+	if len(k.ids) == 0 {
+		return ""
+	}
+	return hex.EncodeToString(k.ids[0])
+}
+
 // Register makes the first secret current, if the list also has the secret that it replaces or
 // lostID names that secret. If the first secret is retired, the keyring uses the current one
 // instead. For example, a replica with "OLD,NEW" encrypts with NEW once another replica has started
@@ -132,18 +177,10 @@ func (k *Keyring) PreviousIDs() [][]byte {
 // the current secret.
 func (k *Keyring) Register(ctx context.Context, conn *pgx.Conn, lostID string) error {
 	ids := k.HexIDs()
-	first := ""
-	if len(ids) > 0 {
-		first = ids[0]
-	}
-	current, err := keystate.Escrow.Register(ctx, conn, first, append(slices.Clip(ids), lostID)...)
+	current, err := keystate.Escrow.Register(ctx, conn, k.firstID(), append(slices.Clip(ids), lostID)...)
 	if i := slices.Index(ids, current); i >= 0 {
 		k.current.Store(int64(i))
 		return nil
-	}
-	if errors.Is(err, keystate.ErrNotCurrent) {
-		return fmt.Errorf("%w, which loses all that the current secret has encrypted; "+
-			"to keep that, list the new secret and then the current one", err)
 	}
 	return err
 }
