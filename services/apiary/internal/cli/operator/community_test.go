@@ -53,7 +53,8 @@ func testCreate(t terminal, host string) {
 	taken := "create new." + host + " www." + host + " --access open"
 	require.Equal(t, command.Rejected, t.fails(taken, "www."+host+" belongs to another community"))
 	t.fails(apply(t, "{host: new."+host+", aliases: [www."+host+"], access: open}"), "belongs to another community")
-	t.fails(apply(t, "{host: www."+host+", access: open}"), "it is an alias of "+host)
+	twice := apply(t, "{host: www."+host+", access: open}, {host: "+host+", owner: "+hexKey("eve")+"}")
+	require.Equal(t, command.Rejected, t.fails(twice, "it is an alias of "+host))
 	t.fails(apply(t, "{host: "+host+", owners: [eve]}"), "field owners not found")
 }
 
