@@ -25,6 +25,7 @@ func Describe(cfg *Config) boot.Descriptor {
 		UsesDataDir: true,
 		Callers: rpc.Callers{serviceauth.Operator: {
 			importerv1.FileService_ServiceDesc.ServiceName, importerv1.RepositoryService_ServiceDesc.ServiceName,
+			rpc.HTTP,
 		}},
 		Stats: clusterstatus.Stats{clusterstatus.Processed: "apiary_media_request_duration_seconds"},
 		New: func(env *boot.Env) (lifecycle.Service, error) {

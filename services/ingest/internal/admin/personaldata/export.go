@@ -66,7 +66,8 @@ SELECT ord, body FROM (
                 ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES)
             ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES
         ) AS q
-        LEFT JOIN ingest.events_by_seq(@community, q.seq) AS e ON `+access.Live("@community", "e", access.DatabaseTime)+`
+        LEFT JOIN ingest.events_by_seq(@community, q.seq) AS e
+            ON (e.kind = 62 OR `+access.Live("@community", "e", access.DatabaseTime)+`)
             AND CASE WHEN q.own THEN e.pubkey = @pubkey ELSE e.pubkey <> @pubkey AND `+isAssistantMessage+` END
     ) AS found
 ) AS sized
