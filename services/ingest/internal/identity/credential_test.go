@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 // issue creates a token and returns a function that verifies it.
@@ -46,6 +47,41 @@ func TestToken_DoesNotReturnWithReadmittedIssuer(t *testing.T) {
 	require.Equal(t, fault.AuthRequired, fault.ReasonOf(err))
 	_, err = ofAgent()
 	require.Equal(t, fault.AuthRequired, fault.ReasonOf(err))
+}
+
+func TestSession_StaysRevokedIfTheClockGoesBack(t *testing.T) {
+	f := storetest.New(t)
+	var session api.Token
+	_, err := f.Events.Modify(t.Context(), f.Community, nostr.PubKey{}, func(tx *txn.Tx) (err error) {
+		session, err = credential.StartSession(t.Context(), tx, credential.Session{Issuer: nostrtest.PubKey("owner")})
+		return err
+	})
+	require.NoError(t, err)
+	verify := func() error {
+		_, err := (&credential.Server{DB: f.Events}).VerifyToken(t.Context(),
+			&ingestv1.VerifyTokenRequest{Community: int64(f.Community), Secret: []byte(session.Secret)})
+		return err
+	}
+	require.NoError(t, verify())
+	_, err = txn.EndCredentials(f.Community, [][]byte{storetest.Key("owner")}).Exec(t.Context(), f.Admin)
+	require.NoError(t, err)
+	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.credentials SET expires_at = expires_at + interval '1 day'`)
+	require.NoError(t, err)
+	require.Equal(t, fault.AuthRequired, fault.ReasonOf(verify()))
+}
+
+func TestCreateToken_KeepsTokensThatAWrongClockHasExpired(t *testing.T) {
+	f := storetest.New(t)
+	verify := issue(t, f, "owner")
+	_, err := f.Admin.Exec(t.Context(), `
+INSERT INTO public.apiary_clock VALUES (1, now() - interval '400 days', now() - interval '400 days');
+UPDATE ingest.credentials SET expires_at = expires_at - interval '400 days'`)
+	require.NoError(t, err)
+	issue(t, f, "owner")
+	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.credentials SET expires_at = expires_at + interval '400 days'`)
+	require.NoError(t, err)
+	_, err = verify()
+	require.NoError(t, err)
 }
 
 func TestToken_DoesNotCoverRecreatedChannel(t *testing.T) {

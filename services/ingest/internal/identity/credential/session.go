@@ -22,15 +22,16 @@ const maxCheckedSessions = 4096
 // sqlEvictSessions ends all but the $3 sessions that were used last. Refusing a new session instead would let a
 // thief lock the person out.
 var sqlEvictSessions = stmt.Exec3[tenant.ID, nostr.PubKey, int](`
-UPDATE ingest.credentials SET expires_at = public.confirmed_now()
+UPDATE ingest.credentials SET expires_at = public.confirmed_now(), signed_in = false
 WHERE community_id = $1 AND issuer = $2 AND array_position(ARRAY(
     SELECT id FROM ingest.credentials WHERE community_id = $1 AND issuer = $2 AND signed_in AND expires_at > now()
     ORDER BY coalesce(last_used_at, created_at) DESC OFFSET $3), id) > 0`,
 	stmt.Uses("credentials_issuer"))
 
-// sqlEndSession uses the confirmed time, or correcting a clock that was ahead would revive the session.
+// sqlEndSession also clears signed_in, or a clock that is set back would revive the session.
 var sqlEndSession = stmt.Exec2[tenant.ID, string](`
-UPDATE ingest.credentials SET expires_at = public.confirmed_now() WHERE community_id = $1 AND id = $2`)
+UPDATE ingest.credentials SET expires_at = public.confirmed_now(), signed_in = false
+WHERE community_id = $1 AND id = $2`)
 
 var sqlEndedSessions = stmt.Query2[tenant.ID, []string, []string](`
 SELECT ARRAY(SELECT asked.id FROM unnest($2::text[]) AS asked (id) WHERE NOT EXISTS (

@@ -9,7 +9,7 @@ import (
 // expires, because its row records which agents a later logout must revoke.
 var EndCredentials = stmt.Exec2[tenant.ID, [][]byte](`
 WITH sessions AS (
-    UPDATE ingest.credentials SET expires_at = least(expires_at, public.confirmed_now()), name = ''
+    UPDATE ingest.credentials SET expires_at = least(expires_at, public.confirmed_now()), signed_in = false, name = ''
     WHERE community_id = $1 AND issuer = ANY ($2::bytea[]) AND kind = 'session')
 DELETE FROM ingest.credentials
 WHERE community_id = $1 AND issuer = ANY ($2::bytea[]) AND kind <> 'session'`, stmt.Uses("credentials_issuer"))
