@@ -19,14 +19,14 @@ import (
 
 const (
 	timeColumn = `\b(\w+_at|(\w+_)?until|\w+_deadline)\b`
-	wallClock  = `\(*(extract\(epoch FROM )?(now|clock_timestamp)\(\)`
+	wallClock  = `\(*(extract\(epoch FROM )?\b(now|clock_timestamp)\(\)`
 )
 
 var (
 	// beforeParameter and beforeWallClock match a condition that a stored time has passed.
 	beforeParameter = regexp.MustCompile(timeColumn + `\)* <=? (to_timestamp)?\(*\$\d|\$\d+ >=? (\w+\.)?` + timeColumn)
 	beforeWallClock = regexp.MustCompile(
-		`<=? ` + wallClock + `|NOT \(*[\w.]+ >=? ` + wallClock + `|` + wallClock + `( - [^<>=]+)? >`)
+		`<=? ` + wallClock + `|NOT \(*[\w.]+ >=? ` + wallClock + `|` + wallClock + `( - \S+( '[^']+')?)? >`)
 	deletes = regexp.MustCompile(`\bDELETE\s+FROM\b`)
 )
 
