@@ -73,6 +73,9 @@ type Manifest struct {
 	// neither.
 	AuditKeys     keystate.States `json:"audit_keys"`
 	EscrowSecrets keystate.States `json:"escrow_secrets"`
+	// ClockErrors holds the rows of public.apiary_clock_errors, without which a restore would take what was
+	// written while a clock was behind for old. Archives of 0.5.0 have none.
+	ClockErrors json.RawMessage `json:"clock_errors,omitempty"`
 	// Full is set if the archive has all communities, the relay-wide audit log and RetiredHosts.
 	Full         bool     `json:"full"`
 	RetiredHosts []string `json:"retired_hosts"`

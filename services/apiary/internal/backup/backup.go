@@ -22,7 +22,8 @@ const (
 SELECT now(),
     ARRAY(SELECT host FROM ingest.community_hosts h LEFT JOIN ingest.communities c ON c.id = h.community_id
         WHERE $1 AND (c.id IS NULL OR c.deleting_at IS NOT NULL)),
-    (SELECT json_object_agg(name, pg_sequence_last_value(name)) FROM unnest($2::text[]) name)`
+    (SELECT json_object_agg(name, pg_sequence_last_value(name)) FROM unnest($2::text[]) name),
+    (SELECT coalesce(json_agg(e), '[]') FROM public.apiary_clock_errors e)`
 
 	// The hostnames of the community c, the primary one first.
 	sqlHosts = `ARRAY(SELECT host FROM ingest.community_hosts WHERE community_id = c.id ORDER BY is_primary DESC, host)`
@@ -102,7 +103,7 @@ func (r *Relay) Confirm(ctx context.Context, m *Manifest) {
 }
 
 func (m *Manifest) describeRelay(ctx context.Context, tx pgx.Tx) error {
-	err := tx.QueryRow(ctx, sqlRelay, m.Full, sequences).Scan(&m.Time, &m.RetiredHosts, &m.Sequences)
+	err := tx.QueryRow(ctx, sqlRelay, m.Full, sequences).Scan(&m.Time, &m.RetiredHosts, &m.Sequences, &m.ClockErrors)
 	if err != nil {
 		return fmt.Errorf("read relay state: %w", err)
 	}

@@ -265,6 +265,14 @@ func TestBegin_LastsUntilAFullBackupSucceeds(t *testing.T) {
 	require.Zero(t, r.number(`unfinished::integer FROM ingest.backup_state`))
 }
 
+func TestRestore_RemembersAClockThatWasBehind(t *testing.T) {
+	source := newSource(t)
+	source.exec(`INSERT INTO public.apiary_clock_errors VALUES (24, '2001-01-01', '2001-01-02')`)
+	target := newRelay(t, pgtest.Empty(t))
+	require.NoError(t, target.restore(source.backup("")))
+	require.Equal(t, 1, target.number(`public.is_backdated('2001-01-01 12:00', '2001-01-02')::integer`))
+}
+
 func TestRestore_DoesNotTrustANewServersClock(t *testing.T) {
 	source := newSource(t)
 	target := newRelay(t, pgtest.Empty(t))

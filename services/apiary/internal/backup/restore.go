@@ -90,6 +90,11 @@ SELECT host, $1, n = 1 FROM unnest($2::text[]) WITH ORDINALITY AS q (host, n)`
 	sqlAdvanceSequence = `
 SELECT setval($1::text, $2::bigint + 10000) WHERE $2 > coalesce(pg_sequence_last_value($1::text), 0)`
 
+	sqlAdoptClockErrors = `
+INSERT INTO public.apiary_clock_errors AS e SELECT * FROM json_populate_recordset(NULL::public.apiary_clock_errors, $1)
+ON CONFLICT (hours_behind) DO UPDATE
+SET first_shown = least(e.first_shown, excluded.first_shown), last_shown = greatest(e.last_shown, excluded.last_shown)`
+
 	// The operator may be restoring in order to undo a retention policy.
 	sqlDelayRetention = `
 UPDATE ingest.communities SET retention_due_at = clock_timestamp() + interval '1 day'
@@ -405,6 +410,7 @@ func (s *restore) activate(ctx context.Context, action string) error {
 		b.Queue(sqlAdvanceSequence, name, s.archive.Sequences[name])
 	}
 	s.archive.queueKeyStates(b)
+	b.Queue(sqlAdoptClockErrors, s.archive.ClockErrors)
 	b.Queue(`INSERT INTO ingest.community_hosts SELECT unnest($1::text[]) ON CONFLICT DO NOTHING`, s.archive.RetiredHosts)
 	return s.tx.SendBatch(ctx, b).Close()
 }
