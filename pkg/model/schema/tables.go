@@ -236,7 +236,7 @@ var tables = []Table{
 	{Name: "ingest.backup_state", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
 	{Name: "ingest.used_operator_auth_events", Key: noKey, NoBackup: shortLived, NoPurge: relayWide},
 	{Name: "public.apiary_clock", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
-	{Name: "public.apiary_clock_errors", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
+	{Name: "public.apiary_clock_errors", Key: noKey, NoBackup: inManifest, NoPurge: relayWide},
 	{Name: "public.apiary_migrations", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
 	{Name: "public.apiary_definitions", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
 	{Name: "workflow.river_migration", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
