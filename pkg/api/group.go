@@ -18,8 +18,8 @@ var (
 	ListGroups = define[GroupQuery, GroupList](Route{Pattern: "GET /api/groups", Service: Ingest, Caller: Member})
 	// GetGroup returns a group with its members and channels. Guests cannot call it.
 	GetGroup = define[GroupRef, GroupDetails](Route{Pattern: "GET /api/groups/{handle}", Service: Ingest, Caller: Member})
-	// CreateChannel creates a group. Only an owner can create one that has a claim.
-	CreateChannel = define[GroupRequest, GroupDetails](Route{
+	// CreateGroup creates a group. Only an owner can create one that has a claim.
+	CreateGroup = define[GroupRequest, GroupDetails](Route{
 		Pattern: "POST /api/groups", Service: Ingest, Caller: Moderator, MaxBody: 4 << 10,
 	})
 	// UpdateGroup renames a group or changes up to 100 of its members.

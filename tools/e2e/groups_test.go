@@ -97,7 +97,7 @@ func (f *groupFixture) inStudio(from *e2e.Client, k nostr.Kind, opts ...nostrtes
 
 func (f *groupFixture) create(handle string) {
 	f.Helper()
-	_, err := api.CreateChannel.Call(f.Context(), f.admin, api.GroupRequest{Handle: handle})
+	_, err := api.CreateGroup.Call(f.Context(), f.admin, api.GroupRequest{Handle: handle})
 	require.NoError(f, err)
 }
 

@@ -177,7 +177,7 @@ func runAccessModel(co *company) {
 	send(nostr.KindCreateChannel, nostrtest.Channel("lobby"), nostrtest.Tag("name", "Lobby"))
 	send(nostr.KindCreateChannel, nostrtest.Channel(studio), nostrtest.Tag("name", "Studio"), nostrtest.Tag("private"))
 	admin := co.as(co.owner)
-	require.NoError(co, errOf(api.CreateChannel.Call(co.Context(), admin, api.GroupRequest{Handle: design})))
+	require.NoError(co, errOf(api.CreateGroup.Call(co.Context(), admin, api.GroupRequest{Handle: design})))
 	require.NoError(co, errOf(api.LinkGroup.Call(co.Context(), admin, api.GroupLink{Handle: design, Channel: studio})))
 	p := func(name string) nostrtest.Option { return pTag(user(co.T, name)) }
 	role := func(r string) func(string, string) {

@@ -289,7 +289,7 @@ func testPushGroups(f *notifyFixture) {
 	outsider := f.client("outsider")
 	elsewhere := newDevice(f.T)
 	f.must(api.AddDevice.Call(f.Context(), outsider, elsewhere.subscription))
-	_, err := api.CreateChannel.Call(f.Context(), f.owner, api.GroupRequest{Handle: "oncall"})
+	_, err := api.CreateGroup.Call(f.Context(), f.owner, api.GroupRequest{Handle: "oncall"})
 	require.NoError(f, err)
 	update := api.GroupUpdate{Handle: "oncall", Add: []nostr.PubKey{f.sam.PubKey(), outsider.PubKey()}}
 	require.NoError(f, errOf(api.UpdateGroup.Call(f.Context(), f.owner, update)))

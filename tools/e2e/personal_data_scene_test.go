@@ -94,8 +94,10 @@ func (o *leaverScene) writeWithOldKey() {
 	o.mustLink(key, "bob")
 	old := signedIn{Client: o.as(key)}
 	o.publish(old.Client, sdk.JoinChannel("team", ""))
-	o.publish(old.Client, &nostr.Event{Kind: nostr.KindVanish, Content: o.mark("reason"),
-		Tags: nostr.Tags{{"relay", "ALL_RELAYS"}}, CreatedAt: time.Now().Add(-time.Minute).Unix()})
+	o.publish(old.Client, &nostr.Event{
+		Kind: nostr.KindVanish, Content: o.mark("reason"),
+		Tags: nostr.Tags{{"relay", "ALL_RELAYS"}}, CreatedAt: time.Now().Add(-time.Minute).Unix(),
+	})
 	o.c.Settle(o, o.host)
 	o.mustLink(key, "bob")
 	o.must(old.UpdateProfile(o.Context(), sdk.ProfileUpdate{Name: new(o.mark("oldprofile"))}))

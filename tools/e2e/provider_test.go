@@ -321,7 +321,7 @@ func namesSCIMActor(f *scimFixture) {
 }
 
 func namesClaimActor(f *scimFixture) {
-	require.NoError(f, errOf(api.CreateChannel.Call(f.Context(), f.owner, api.GroupRequest{Handle: "hr", Claim: "hr"})))
+	require.NoError(f, errOf(api.CreateGroup.Call(f.Context(), f.owner, api.GroupRequest{Handle: "hr", Claim: "hr"})))
 	f.link("hr")
 	f.co.configure(func(p *api.Provider) { p.GroupsClaim = "hobby" })
 	f.co.mustJoin("ann", oidctest.Claims{"hobby": "hr"})

@@ -32,10 +32,10 @@ var sampleWildcards = strings.NewReplacer(
 )
 
 var sampleBodies = map[*api.Route]string{
-	api.CreateChannel.Route: `{"handle":"design"}`,
-	api.SetProvider.Route:   `{"issuer":"https://id.example","client_id":"a","client_secret":"b","admit_all":true}`,
-	api.Offboard.Route:      `{"pubkeys":["` + strings.Repeat("a", 64) + `"]}`,
-	api.Manage.Route:        `{"method":"listbannedpubkeys","params":[]}`,
+	api.CreateGroup.Route: `{"handle":"design"}`,
+	api.SetProvider.Route: `{"issuer":"https://id.example","client_id":"a","client_secret":"b","admit_all":true}`,
+	api.Offboard.Route:    `{"pubkeys":["` + strings.Repeat("a", 64) + `"]}`,
+	api.Manage.Route:      `{"method":"listbannedpubkeys","params":[]}`,
 }
 
 // sendSample calls a route with a valid input and the named key, and returns the relay's refusal.

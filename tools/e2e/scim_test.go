@@ -311,7 +311,7 @@ func testClaimGroups(f *scimFixture) {
 		f.co.provider.SetAccount(name, oidctest.Claims{"groups": []string{"/brand"}})
 	}
 	require.NoError(f, f.signIn("ann"))
-	_, err := api.CreateChannel.Call(f.Context(), f.owner, api.GroupRequest{Handle: "brand", Claim: "/brand"})
+	_, err := api.CreateGroup.Call(f.Context(), f.owner, api.GroupRequest{Handle: "brand", Claim: "/brand"})
 	require.NoError(f, err)
 	f.link("brand")
 	f.requireMembers("lead", "ann")

@@ -25,9 +25,9 @@ func MayPush(community, channel, key string) string {
         AND ` + TimedOutUntil(community, key) + ` IS NULL)`
 }
 
-// Fingerprint returns the 32 hex digits that identify ch, the alias of a row of ingest.channels, until it widens. The
-// first 16 never change. They depend on the time of creation instead of the channel's key, which would reveal the
-// number of hidden channels.
+// Fingerprint returns the 32 hex digits that identify ch, the alias of a row of ingest.channels,
+// until the channel becomes more visible. The first 16 digits never change. They depend on the time
+// of creation instead of the channel's key, which would reveal the number of hidden channels.
 func Fingerprint(ch string) string {
 	hash := func(at string) string {
 		return `encode(sha256(convert_to(` + ch + `.h, 'UTF8') || timestamptz_send(` + at + `)), 'hex')`

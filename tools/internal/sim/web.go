@@ -104,8 +104,11 @@ func (w *Web) planSubscriptions() {
 		Filter{"kinds": []int{44100, 44101}, "#p": me, "limit": 0},
 		Filter{"kinds": []int{20078}, "#p": me, "limit": 0},
 		Filter{"kinds": []int{30300}, "authors": me, "limit": 200})
-	own.Initial = []Filter{{"kinds": []int{0}, "authors": me, "limit": 1}, statuses(me),
-		{"kinds": []int{44100, 44101}, "#p": me, "since": time.Now().Add(-30 * time.Second).Unix(), "limit": 50}}
+	own.Initial = []Filter{
+		{"kinds": []int{0}, "authors": me, "limit": 1},
+		statuses(me),
+		{"kinds": []int{44100, 44101}, "#p": me, "since": time.Now().Add(-30 * time.Second).Unix(), "limit": 50},
+	}
 	for ids := range slices.Chunk(w.Channels, 100) {
 		add(Filter{"kinds": []int{39000, 39005}, "#h": ids, "limit": 0},
 			Filter{"kinds": []int{39000, 39005}, "#d": ids, "limit": 1000})

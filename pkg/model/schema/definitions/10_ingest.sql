@@ -377,4 +377,4 @@ CREATE OR REPLACE FUNCTION ingest.backup_running() RETURNS boolean LANGUAGE sql 
     SELECT NOT pg_try_advisory_xact_lock(hashtext('ingest.backup'), 0);
 $$;
 REVOKE ALL ON FUNCTION ingest.backup_running FROM PUBLIC;
-GRANT EXECUTE ON FUNCTION ingest.backup_running TO apiary_ingest, apiary_media;
+GRANT EXECUTE ON FUNCTION ingest.backup_running TO apiary_media, apiary_ingest;

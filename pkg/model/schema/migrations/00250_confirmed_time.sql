@@ -26,7 +26,3 @@ SELECT 1, start, start FROM (
     SELECT CASE WHEN max(updated_at) > now() - interval '1 hour' THEN now() ELSE max(updated_at) END AS start
     FROM workflow.river_queue
 ) AS evidence WHERE start IS NOT NULL;
-
--- True from the start of a backup of all communities until one has succeeded.
-ALTER TABLE ingest.backup_state ADD COLUMN unfinished boolean NOT NULL DEFAULT false;
-GRANT UPDATE (snapshot_at) ON ingest.backup_state TO apiary_ingest;

@@ -67,7 +67,8 @@ func TestDescribeMessages_GivesEverythingOrAMark(t *testing.T) {
 	t.Parallel()
 	trace := strings.Repeat("at frame\n", 700) + "Caused by: the disk is full"
 	recent := sdk.Messages{Older: nostr.ID{2}, Messages: []sdk.Message{
-		{ID: nostr.ID{1}, Text: trace}, {ID: nostr.ID{2}, Text: strings.Repeat("old", 20_000)},
+		{ID: nostr.ID{1}, Text: trace},
+		{ID: nostr.ID{2}, Text: strings.Repeat("old", 20_000)},
 		{ID: nostr.ID{3}, Text: strings.Repeat("new", 20_000) + "!"},
 	}}
 	var out strings.Builder

@@ -197,6 +197,7 @@ func TestRunner_KeepsTheProgramFromReadingItsLog(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(output), "got []")
 }
+
 func openThread(t *testing.T, s threadstore.Store, key string, authority ...string) *threadstore.Dir {
 	t.Helper()
 	dir, err := s.Open(t.Context(), key, nostr.PubKey{}, authority)

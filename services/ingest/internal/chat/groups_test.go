@@ -55,7 +55,7 @@ func (f groupFixture) settle(_ any, err error) {
 
 func (f groupFixture) create(handle string) {
 	f.T.Helper()
-	f.settle(api.CreateChannel.Call(f.T.Context(), f.As("admin"), api.GroupRequest{Handle: handle}))
+	f.settle(api.CreateGroup.Call(f.T.Context(), f.As("admin"), api.GroupRequest{Handle: handle}))
 }
 
 func (f groupFixture) update(u api.GroupUpdate) {
@@ -152,15 +152,15 @@ func TestGroups_RefuseInvalidChanges(t *testing.T) {
 	ctx := t.Context()
 	admin := f.As("admin")
 	for _, req := range []api.GroupRequest{{Handle: "Design"}, {Handle: "here"}, {Handle: "a", Name: "\x00"}} {
-		_, err := api.CreateChannel.Call(ctx, admin, req)
+		_, err := api.CreateGroup.Call(ctx, admin, req)
 		require.Equal(t, fault.Invalid, fault.ReasonOf(err), "%v", err)
 	}
-	_, err := api.CreateChannel.Call(ctx, admin, api.GroupRequest{Handle: design})
+	_, err := api.CreateGroup.Call(ctx, admin, api.GroupRequest{Handle: design})
 	require.ErrorContains(t, err, "already exists")
 	staff := api.GroupRequest{Handle: "staff", Claim: "/staff"}
-	_, err = api.CreateChannel.Call(ctx, admin, staff)
+	_, err = api.CreateGroup.Call(ctx, admin, staff)
 	require.Equal(t, fault.Restricted, fault.ReasonOf(err), "%v", err)
-	_, err = api.CreateChannel.Call(ctx, f.As("owner"), staff)
+	_, err = api.CreateGroup.Call(ctx, f.As("owner"), staff)
 	require.NoError(t, err)
 	_, err = api.DeleteGroup.Call(ctx, admin, api.GroupRef{Handle: "staff"})
 	require.Equal(t, fault.Restricted, fault.ReasonOf(err), "%v", err)

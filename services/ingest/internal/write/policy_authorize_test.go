@@ -88,10 +88,12 @@ func TestAuthorize_Verdicts(t *testing.T) {
 		{name: "banned", by: in(open), want: policy.Banned, change: func(_ *policy.ValidatedEvent, s *policy.State) {
 			s.Banned = map[policy.MemberKey]bool{{Community: open, PubKey: alice}: true}
 		}},
-		{name: "another key of the principal is banned", by: in(open),
+		{
+			name: "another key of the principal is banned", by: in(open),
 			change: func(_ *policy.ValidatedEvent, s *policy.State) {
 				s.Banned = map[policy.MemberKey]bool{{Community: open, PubKey: nostrtest.PubKey("bob")}: true}
-			}},
+			},
+		},
 		{name: "banned elsewhere", by: in(open), change: func(_ *policy.ValidatedEvent, s *policy.State) {
 			s.Banned = map[policy.MemberKey]bool{{Community: closed, PubKey: alice}: true}
 		}},
@@ -110,10 +112,12 @@ func TestAuthorize_Verdicts(t *testing.T) {
 				s.Communities[open] = policy.Community{RegistryOnly: true}
 			},
 		},
-		{name: "listed kind in a registry-only community", by: in(open),
+		{
+			name: "listed kind in a registry-only community", by: in(open),
 			change: func(_ *policy.ValidatedEvent, s *policy.State) {
 				s.Communities[open] = policy.Community{RegistryOnly: true}
-			}},
+			},
+		},
 		{name: "unlisted kind by default", by: in(open), opts: []nostrtest.Option{nostrtest.Kind(1234)}},
 		{name: "insufficient proof of work", by: in(open), want: policy.Verdict{
 			Reason: fault.Pow, Message: "difficulty 3 is less than 5",

@@ -135,9 +135,11 @@ func TestProxy_CountsTokens(t *testing.T) {
 		"Anthropic's stream": {messagesPath, `data: {"message":{"usage":{"input_tokens":7,"output_tokens":1,` +
 			`"cache_creation_input_tokens":3,"cache_read_input_tokens":900}}}` + "\r\n\r\n" +
 			`data: {"usage":{"output_tokens":5}}`, tokens{Input: 100, Output: 5}},
-		"OpenAI's stream": {responsePath, `data: {"response":{"usage":null}}` + "\n\n" + `data: {"response":{"usage":` +
-			`{"input_tokens":910,"input_tokens_details":{"cached_tokens":900},"output_tokens":5}}}`,
-			tokens{Input: 100, Output: 5}},
+		"OpenAI's stream": {
+			responsePath, `data: {"response":{"usage":null}}` + "\n\n" + `data: {"response":{"usage":` +
+				`{"input_tokens":910,"input_tokens_details":{"cached_tokens":900},"output_tokens":5}}}`,
+			tokens{Input: 100, Output: 5},
+		},
 		"Google's cache": {
 			googlePath, `{"usageMetadata":{"promptTokenCount":910,"cachedContentTokenCount":900}}`,
 			tokens{Input: 100, Output: 0},

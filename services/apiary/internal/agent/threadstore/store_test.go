@@ -111,6 +111,7 @@ func TestSweep_TakesRoomFromTheAskerWhoHasMost(t *testing.T) {
 	require.NoDirExists(t, dirs[2].path)
 	require.DirExists(t, dirs[3].path)
 }
+
 func openThread(t *testing.T, s Store, key string, authority ...string) *Dir {
 	t.Helper()
 	dir, err := s.Open(t.Context(), key, nostr.PubKey{}, authority)

@@ -95,7 +95,7 @@ type groupCreateCmd struct {
 
 func (c *groupCreateCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "create group", func(ctx context.Context, relay *sdk.Client) error {
-		g, err := api.CreateChannel.Call(ctx, relay, api.GroupRequest{Handle: c.handle(), Name: c.Name, Claim: c.Claim})
+		g, err := api.CreateGroup.Call(ctx, relay, api.GroupRequest{Handle: c.handle(), Name: c.Name, Claim: c.Claim})
 		if err != nil {
 			return err
 		}

@@ -9,7 +9,7 @@ import (
 func (s *Store) Handle(m *httpapi.Mux) {
 	httpapi.Handle(m, api.ListGroups, s.List)
 	httpapi.Handle(m, api.GetGroup, s.Get)
-	httpapi.Handle(m, api.CreateChannel, s.Create)
+	httpapi.Handle(m, api.CreateGroup, s.Create)
 	httpapi.Handle(m, api.UpdateGroup, s.Update)
 	httpapi.Handle(m, api.DeleteGroup, s.Delete)
 	httpapi.Handle(m, api.LinkGroup, s.Link)
