@@ -4,7 +4,8 @@
 // and write. The harness starts the program in a new container for each turn. This package claims the
 // turns and runs them. It is built from the packages below, none of which imports it:
 //
-//   - proxy is a container's only way out, and adds every credential. Start there to audit the harness.
+//   - proxy is a container's only way out, and adds the credentials for the relay, the models and the
+//     Git hosts. Start there to audit the harness.
 //   - modelapi and githost parse and check the requests that the proxy sends to models and Git hosts.
 //   - engine starts a container, and helper is the first process inside it.
 //   - container connects a container to its proxy, and moves a thread's files in and out.

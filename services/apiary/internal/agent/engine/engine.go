@@ -1,7 +1,8 @@
 // Package engine starts, attaches to and removes the container of a turn, with Docker, Podman or Kubernetes.
 //
 // An engine knows nothing about turns. Each container runs the image's helper without root, capabilities or
-// a network, and can write only to memory. See ADR 151.
+// a network, and can write only to memory. A pod always has a network interface, so it relies on a
+// NetworkPolicy instead. See ADR 151.
 package engine
 
 import (

@@ -14,8 +14,8 @@ import (
 
 const (
 	// TokenVariablePrefix starts the name of the variable that holds a host's token, such as
-	// GIT_TOKEN_GITHUB_COM. The name includes the host, so that a mistyped URL cannot send the token
-	// to another host.
+	// GIT_TOKEN_GITHUB_COM. The name includes the host, so that a mistyped URL usually finds no
+	// token. Hosts that differ only in dots and hyphens share a name.
 	TokenVariablePrefix = "GIT_TOKEN_"
 	// defaultUser is the user name that GitHub expects with an app's token. GitLab and Gitea accept
 	// any name.

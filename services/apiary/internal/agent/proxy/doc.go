@@ -1,5 +1,6 @@
-// Package proxy is the only way out of a turn's container, which has no network and no credentials.
-// It treats every request as hostile.
+// Package proxy is the only way out of a turn's container, which has no network. It treats every
+// request as hostile. The only credentials inside a container are those that the owner hands to the
+// program with --secret or --secret-file; see package program.
 //
 // A container can reach the destinations below, and nothing else. Proxy.routes lists them in code,
 // and the arguments of New contain every address and secret that the proxy uses.
@@ -22,5 +23,6 @@
 // requests and lists the routes of each host's API, which for github.com is at api.github.com.
 // Neither package makes a connection. Package helper runs inside the container, where it
 // resolves the allowed host names and turns each connection into a request to this proxy. Package
-// engine denies the container every other route.
+// engine gives the container no other route. On Kubernetes, that takes a NetworkPolicy, which the
+// helper tests when it starts.
 package proxy

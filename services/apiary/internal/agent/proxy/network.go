@@ -28,7 +28,8 @@ import (
 const dialTimeout = 30 * time.Second
 
 // Registries lists the hosts of the public package registries for Go, Node.js, Python, Rust, Java, Ruby and .NET.
-// Go's proxy redirects to storage.googleapis.com for large modules.
+// Go's proxy redirects to storage.googleapis.com for large modules. The flag --allow-registries adds
+// these hosts to Destinations.Hosts, which is empty by default.
 var Registries = []string{
 	"proxy.golang.org", "sum.golang.org", "storage.googleapis.com", "registry.npmjs.org", "registry.yarnpkg.com",
 	"pypi.org", "files.pythonhosted.org", "index.crates.io", "static.crates.io",
@@ -65,7 +66,7 @@ type Egress struct {
 	proxyFor func(*url.URL) (*url.URL, error)
 }
 
-// NewEgress reads HTTPS_PROXY, HTTP_PROXY and NO_PROXY from env. The result trusts authorities in
+// NewEgress reads HTTPS_PROXY, HTTP_PROXY and NO_PROXY from env. Its Transport trusts authorities in
 // addition to the system's certificate authorities.
 func NewEgress(env map[string]string, authorities []*x509.Certificate) Egress {
 	read := func(name string) string { return cmp.Or(env[name], env[strings.ToLower(name)]) }

@@ -248,4 +248,5 @@ func setBody(r *http.Request, body []byte) {
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	r.ContentLength = int64(len(body))
 	r.TransferEncoding = nil
+	r.Trailer = nil // HTTP/2 would forward it, although no header filter has seen it
 }
