@@ -326,7 +326,7 @@ paths:
           description: OK
         default: {$ref: '#/components/responses/Error'}
     post:
-      operationId: CreateChannel
+      operationId: CreateGroup
       tags: [group]
       summary: Creates a group
       description: 'Only an owner can create one that has a claim. Caller: moderator. Maximum body: 4 KiB.'

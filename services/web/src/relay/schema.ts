@@ -333,7 +333,7 @@ export interface paths {
          * Creates a group
          * @description Only an owner can create one that has a claim. Caller: moderator. Maximum body: 4 KiB.
          */
-        post: operations["CreateChannel"];
+        post: operations["CreateGroup"];
         delete?: never;
         options?: never;
         head?: never;
@@ -6290,7 +6290,7 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
-    CreateChannel: {
+    CreateGroup: {
         parameters: {
             query?: never;
             header?: never;
