@@ -29,13 +29,7 @@ import { KeyBackup } from "./KeyBackup";
 const StatusForm = lazy(() => import("./StatusForm"));
 const DeleteAccount = lazy(() => import("./DeleteAccount"));
 
-const openDeleteAccount = () =>
-  openDialog(
-    "Delete your account?",
-    <Boundary>
-      <DeleteAccount />
-    </Boundary>,
-  );
+const openDeleteAccount = () => openDialog("Delete your account?", <DeleteAccount />);
 
 const openStatus = () => openDialog("Set a status", <StatusForm />);
 
