@@ -54,9 +54,10 @@ const afterHashSign = new RegExp(String.raw`[#＃](?<!${joinsSign}.)(?![\s#＃])
 const fragments = (text: string, pattern: RegExp) =>
   [...new Set([...text.matchAll(pattern)].map((match) => match[1] ?? ""))].slice(-maxSearches);
 
-/** Returns the texts after @ and after #. */
+/** Returns the texts after @ and after #. It skips URLs, so that a link does not wait for a lookup. */
 function fragmentsOf(text: string) {
-  return { names: fragments(text, afterAtSign), links: fragments(text, afterHashSign) };
+  const prose = text.replace(/:\/\/[!-~]+/g, " ");
+  return { names: fragments(prose, afterAtSign), links: fragments(prose, afterHashSign) };
 }
 
 /** A text with all that its mentions depend on, besides the directory. It can be stored as JSON. */
