@@ -1443,6 +1443,8 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 5
+  # A pod that reaches Postgres late checks its keys late. The old pods must outlast that check.
+  minReadySeconds: 20
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -1780,6 +1782,8 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 5
+  # A pod that reaches Postgres late checks its keys late. The old pods must outlast that check.
+  minReadySeconds: 20
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -2553,10 +2557,16 @@ metadata:
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
     helm.sh/hook-weight: "1"
 spec:
   activeDeadlineSeconds: 900
   backoffLimit: 10
+  # Another attempt cannot heal an invalid declaration or a conflict with stored data.
+  podFailurePolicy:
+    rules:
+      - action: FailJob
+        onExitCodes: {containerName: apply, operator: In, values: [2, 6]}
   template:
     metadata:
       labels:
@@ -2585,6 +2595,7 @@ spec:
         - name: apply
           image: apiary/apiary:dev
           imagePullPolicy: Never
+          terminationMessagePolicy: FallbackToLogsOnError
           args:
             - community
             - apply

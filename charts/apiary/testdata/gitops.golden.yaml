@@ -538,6 +538,8 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
+  # A pod that reaches Postgres late checks its keys late. The old pods must outlast that check.
+  minReadySeconds: 20
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -873,6 +875,8 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
+  # A pod that reaches Postgres late checks its keys late. The old pods must outlast that check.
+  minReadySeconds: 20
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -1318,7 +1322,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-communities-74169b3e
+  name: apiary-communities-9e585591
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: communities
@@ -1331,6 +1335,11 @@ metadata:
 spec:
   activeDeadlineSeconds: 900
   backoffLimit: 10
+  # Another attempt cannot heal an invalid declaration or a conflict with stored data.
+  podFailurePolicy:
+    rules:
+      - action: FailJob
+        onExitCodes: {containerName: apply, operator: In, values: [2, 6]}
   template:
     metadata:
       labels:
@@ -1359,6 +1368,7 @@ spec:
         - name: apply
           image: apiary/apiary:dev
           imagePullPolicy: Never
+          terminationMessagePolicy: FallbackToLogsOnError
           args:
             - community
             - apply

@@ -1613,6 +1613,8 @@ metadata:
     owner: platform
 spec:
   revisionHistoryLimit: 5
+  # A pod that reaches Postgres late checks its keys late. The old pods must outlast that check.
+  minReadySeconds: 20
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -2050,6 +2052,8 @@ metadata:
     owner: platform
 spec:
   revisionHistoryLimit: 5
+  # A pod that reaches Postgres late checks its keys late. The old pods must outlast that check.
+  minReadySeconds: 20
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -3152,11 +3156,17 @@ metadata:
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
     helm.sh/hook-weight: "1"
     owner: platform
 spec:
   activeDeadlineSeconds: 900
   backoffLimit: 10
+  # Another attempt cannot heal an invalid declaration or a conflict with stored data.
+  podFailurePolicy:
+    rules:
+      - action: FailJob
+        onExitCodes: {containerName: apply, operator: In, values: [2, 6]}
   template:
     metadata:
       labels:
@@ -3202,6 +3212,7 @@ spec:
         - name: apply
           image: registry.example/apiary/apiary:1.2.3
           imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
           args:
             - community
             - apply
