@@ -111,6 +111,7 @@ func TestOffboarding(t *testing.T) {
 		"keeps bans and deactivations apart":        testRefusalsAreIndependent,
 		"returns an admin through her groups":       testReactivatedAdmin,
 		"revokes what an earlier version left":      testEarlierRefusals,
+		"keeps what an earlier deactivation spared": testEarlierDeactivatedOwner,
 		"lets her turn a webhook on again":          testKeptAfterReturn,
 		"does not wait for a webhook's publication": testBusyWebhook,
 	} {
@@ -271,6 +272,16 @@ func testEarlierRefusals(t *testing.T, l *leaver) {
 		l.co.session("lea", "after")
 		require.False(t, works(), refusal)
 	}
+}
+
+// Version 0.5.0 left a deactivated owner their role and their channels.
+func testEarlierDeactivatedOwner(t *testing.T, l *leaver) {
+	t.Helper()
+	l.createChannel("diary", "private")
+	l.execSQL(`UPDATE ingest.people SET active = false WHERE community_id = @community`)
+	require.NoError(t, l.co.reinstate("lea"))
+	l.co.session("lea", "after")
+	require.NoError(t, errOf(l.signer.Publish(t.Context(), sdk.NewMessage("diary", "still here"))))
 }
 
 func testKeptAfterReturn(t *testing.T, l *leaver) {

@@ -49,6 +49,11 @@ DELETE FROM media.uploads WHERE ctid = ANY (ARRAY(
         AND signed_at <= @until
         LIMIT @limit))`, stmt.Uses("uploads_pubkey"))
 
+var sqlIsUnderHold = stmt.Query1[tenant.ID, bool](`
+SELECT EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND legal_hold AND deleting_at IS NULL)`)
+
+var errPurgeHeld = errors.New("a legal hold keeps an erased user's files; they are deleted when legal_hold is off")
+
 var sqlPurgeCommunity = stmt.Exec2[tenant.ID, int](`
 DELETE FROM media.uploads WHERE ctid = ANY (ARRAY(SELECT ctid FROM media.uploads WHERE community_id = $1
     AND public.whole_community(community_id) LIMIT $2))`, stmt.ScansCommunity("uploads"))
@@ -90,10 +95,18 @@ func (c *Catalog) Collect(ctx context.Context) (int, error) {
 	return len(deleted), errors.Join(lastErr, err)
 }
 
-// Purge implements commitlog.Consumer.Purge. It queues the objects for Collect.
+// Purge implements commitlog.Consumer.Purge. It queues the objects for Collect. A user's purge
+// fails while the community is under a legal hold that began after the request, so the consumer
+// retries it until the hold is turned off.
 func (c *Catalog) Purge(ctx context.Context, p commitlog.Purge) (done bool, err error) {
 	purge := sqlPurgeCommunity(p.Community, batchSize)
 	if p.PubKey != nil {
+		switch held, err := sqlIsUnderHold(p.Community).One(ctx, c.DB); {
+		case err != nil:
+			return false, fmt.Errorf("read legal_hold: %w", err)
+		case held:
+			return false, errPurgeHeld
+		}
 		purge = sqlPurgeUser(purgeUserArgs{Purge: p, Limit: batchSize})
 	}
 	err = c.locked(ctx, p.Community, func(tx pgx.Tx) error {

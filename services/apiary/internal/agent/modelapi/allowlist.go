@@ -44,9 +44,9 @@ var (
 	// fileSource is the content of an image or a document.
 	fileSource = &schema{text: plain.text, fields: map[string]*schema{"data": prose}, faultyField: findAddressAsData}
 
-	// modelName allows every name except the names that are known to make a provider search the web, or make a gateway
-	// use another server. An object in its place may contain only fallbackFields, because a gateway
-	// merges that object into the top level.
+	// modelName allows every name except the names that are known to make a provider search the
+	// web, or make a gateway use another server. An object in its place may contain only
+	// fallbackFields, because a gateway merges that object into the top level.
 	modelName = &schema{rest: external, text: func(name string) bool {
 		return len(name) <= maxNameBytes && !searchModel.MatchString(name)
 	}}

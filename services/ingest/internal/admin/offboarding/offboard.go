@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/delegation"
@@ -59,6 +60,14 @@ func FollowAccount(ctx context.Context, tx *txn.Tx, p account.Person) error {
 	sanctions, err := moderation.SanctionsOf(ctx, tx.Reader, p.PubKey)
 	if err != nil {
 		return err
+	}
+	role, err := tx.Role(ctx, p.PubKey)
+	if err != nil {
+		return err
+	}
+	// Version 0.5.0 left a deactivated owner their role and channels. Their return must not destroy those.
+	if p.Active && !sanctions.Banned && role != "" {
+		return membership.RevokeDelegations(ctx, tx, p.PubKey)
 	}
 	reason := deactivatedReason
 	if sanctions.Banned {
