@@ -79,7 +79,7 @@ test("a huddle keeps its controls through an upgrade, and the tab reloads afterw
   await link(page, "Inbox").click();
   await expect(failure(page)).toBeVisible();
   await button(page, "Mute").click();
-  await link(page, "general").click();
+  await link(page.getByRole("navigation"), "general").click();
   await button(page, "Leave huddle").click();
   expect(await isFirstLoad(page)).toBe(true);
 
