@@ -113,7 +113,7 @@ func (s *Service) jobs() []lifecycle.Job {
 		{Name: "expired-rows", Interval: time.Minute, Step: lifecycle.Sequence(
 			lifecycle.WhileFull(rowPage, s.prune("used auth events", pruneGrace, s.credentials.PruneConsumed)),
 			lifecycle.WhileFull(rowPage, s.prune("used operator events", pruneGrace, s.credentials.PruneConsumedByOperators)),
-			lifecycle.WhileFull(rowPage, s.prune("timeouts", pruneGrace, s.moderation.PruneTimeouts)),
+			lifecycle.WhileFull(rowPage, s.prune("expired timeouts", pruneGrace, s.moderation.PruneTimeouts)),
 			lifecycle.WhileFull(rowPage, s.prune("command IDs", pruneGrace, s.store.PruneCommands)),
 			lifecycle.WhileFull(rowPage, s.prune("invites", pruneGrace, s.members.PruneInvites)),
 			lifecycle.WhileFull(rowPage, s.prune("credentials", pruneGrace, s.credentials.Prune)),

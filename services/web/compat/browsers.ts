@@ -128,12 +128,14 @@ const notice = `This browser is too old for Apiary. It needs Safari or iOS ${saf
 
 /** An older browser may fail to parse the app, and would then show an empty page. */
 const noticeScript = `if (!(window.CSS && CSS.supports("selector(:has(a))") && CSS.supports("height", "1lh") &&
-  CSS.supports("color", "color-mix(in srgb, red, red)"))) document.getElementById("root").textContent = "${notice}";`;
+  CSS.supports("color", "color-mix(in srgb, red, red)"))) addEventListener("DOMContentLoaded", function () {
+  document.getElementById("root").textContent = "${notice}";
+});`;
 
 /** Fails the build if the app or one of its libraries needs a newer browser, and tells older ones so. */
 export const supportedBrowsers: Plugin = {
   name: "supported-browsers",
-  transformIndexHtml: () => [{ tag: "script", children: noticeScript, injectTo: "body" }],
+  transformIndexHtml: () => [{ tag: "script", children: noticeScript, injectTo: "head" }],
   generateBundle: {
     order: "post", // after the stylesheet has been added
     handler(_, bundle) {
