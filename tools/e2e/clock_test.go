@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -118,7 +117,7 @@ func TestClock_400DaysAheadDestroysNothing(t *testing.T) {
 	co.await(func() bool { // a renewal has written its times by the wrong clock
 		return co.count(`SELECT FROM ingest.leases WHERE community_id = @community AND until > now()`) == 1
 	})
-	assert.Contains(t, co.diagnose(), "400 days ahead of the confirmed time, so deletion by age is held back")
+	require.Contains(t, co.diagnose(), "400 days ahead of the confirmed time, so deletion by age is held back")
 
 	setClock("+0")
 	c.Settle(t, co.host)

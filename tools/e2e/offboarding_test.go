@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -70,14 +69,14 @@ func TestOffboarding_RevokesEverythingForGood(t *testing.T) {
 
 			letBack()
 			require.Equal(t, l.key.PubKey(), l.co.session("lea", "after").PubKey())
-			assert.NoError(t, errOf(l.signer.Publish(t.Context(), sdk.NewMessage("hr", "I am back"))))
+			require.NoError(t, errOf(l.signer.Publish(t.Context(), sdk.NewMessage("hr", "I am back"))))
 			// With all of her former roles, only a revocation can keep anything from working.
 			l.promote()
 			l.publish(l.alice, sdk.AddMember("hr", l.key.PubKey(), "owner"))
 			for name, works := range made {
 				kind, _, _ := strings.Cut(name, "/")
 				if route != "ban" || !assets[kind].outlivesBan {
-					assert.False(t, works(), "%s works again", name)
+					require.False(t, works(), "%s works again", name)
 				}
 			}
 		})

@@ -69,6 +69,7 @@ func TestCommands_SupportJSON(t *testing.T) {
 				env.Vars = append(env.Vars, r.environ...)
 				writeSlackExport(t, env.WorkDir, nil)
 				env.Setenv("ISSUER", provider.URL)
+				env.Setenv("TODAY", time.Now().UTC().Format(time.DateOnly))
 				env.Setenv("HOME", env.WorkDir)
 				env.Setenv("GATEWAY", strings.TrimPrefix(server.url, "ws://"))
 				var dot bytes.Buffer

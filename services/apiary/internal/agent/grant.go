@@ -48,7 +48,7 @@ func (t *turn) openGrants(ctx context.Context) error {
 func (t *turn) authorizePush(ctx context.Context, push api.RemotePush) error {
 	err := t.useRemote(ctx, api.RemoteUse{Turn: t.claim.Turn.ID, Fingerprint: t.claim.Turn.Fingerprint, Push: &push})
 	if errors.Is(err, sdk.ErrDenied) {
-		return githost.Refusal(fmt.Sprintf("Blocked a push: %v.", err))
+		return githost.RefusalError(fmt.Sprintf("Blocked a push: %v.", err))
 	}
 	if err != nil {
 		return fmt.Errorf("ask the relay about a push: %w", err)

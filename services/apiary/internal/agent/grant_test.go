@@ -36,7 +36,7 @@ func TestAuthorizePush_PassesOnTheRelaysRefusal(t *testing.T) {
 		http.Error(w, "{}", http.StatusForbidden)
 	})
 	push := api.RemotePush{Repository: "https://example.com/acme/shop", Branch: testBranch, Commit: "1"}
-	require.ErrorAs(t, running.authorizePush(t.Context(), push), new(githost.Refusal))
+	require.ErrorAs(t, running.authorizePush(t.Context(), push), new(githost.RefusalError))
 	require.Equal(t, api.RemoteUse{Fingerprint: testChannel, Push: &push}, use)
 }
 

@@ -92,7 +92,7 @@ func explainDataDirError(err error) error {
 
 // howToSet says how to change a setting: by its variable under systemd, and otherwise with one of commands.
 func howToSet(variable, commands string) string {
-	if os.Getenv("NOTIFY_SOCKET") != "" {
+	if os.Getenv("NOTIFY_SOCKET") != "" { //nolint:forbidigo // systemd sets it, so it is not a setting
 		return "set " + variable + " in /etc/apiary.env"
 	}
 	return commands

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/platform/datadir"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 )
 
@@ -64,7 +65,7 @@ func (p *process) serveStorage(ctx context.Context) (stop func(), err error) {
 				return
 			}
 			if err != nil { // the process may be out of file descriptors
-				time.Sleep(time.Second)
+				_ = lifecycle.Sleep(context.WithoutCancel(ctx), time.Second) // only stop closes the listener
 				continue
 			}
 			_ = conn.SetDeadline(time.Now().Add(storageTimeout))

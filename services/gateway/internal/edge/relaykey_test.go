@@ -51,7 +51,7 @@ func TestRelayKey_FollowsIngest(t *testing.T) {
 		}{{nil, "00"}, {[]byte{0xab}, "ab"}, {nil, "ab"}, {[]byte{0xcd}, "cd"}} {
 			ingest.key = step.answer
 			require.Equal(t, step.want, key.Get(t.Context()))
-			time.Sleep(2 * relayKeyTTL)
+			time.Sleep(2 * relayKeyTTL) //nolint:forbidigo // advances the synctest clock
 		}
 	})
 }

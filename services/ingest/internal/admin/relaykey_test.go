@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -81,11 +82,11 @@ func TestKeyring_EncryptsOnlyWithTheCurrentSecret(t *testing.T) {
 	t.Parallel()
 	f := storetest.New(t)
 	start := func(lostID string, names ...string) (*escrow.Keyring, error) {
-		secrets := ""
+		var secrets []string
 		for _, name := range names {
-			secrets += nostrtest.Key(name).Hex() + ","
+			secrets = append(secrets, nostrtest.Key(name).Hex())
 		}
-		k, err := escrow.NewKeyring(secrets)
+		k, err := escrow.NewKeyring(strings.Join(secrets, ","))
 		require.NoError(t, err)
 		checked := k.Check(t.Context(), f.Admin, lostID, account.SecretIDs)
 		err = register(t, f, func(ctx context.Context, conn *pgx.Conn) error { return k.Register(ctx, conn, lostID) })

@@ -27,7 +27,7 @@ func (f *fixture) rawFetch(r replica, version int, lines ...string) string {
 	require.NoError(f, err)
 	req.Header.Set("Content-Type", "application/x-git-upload-pack-request")
 	req.Header.Set("Git-Protocol", fmt.Sprint("version=", version))
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := new(http.Client).Do(req)
 	require.NoError(f, err)
 	defer resp.Body.Close()
 	response, err := io.ReadAll(resp.Body)

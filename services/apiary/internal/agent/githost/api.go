@@ -95,14 +95,14 @@ func matches(route, pattern string) bool {
 }
 
 // NewAPIRequest returns a GET request without credentials, for a route such as "issues/12". It returns a
-// Refusal unless g allows the route and every parameter of query.
+// RefusalError unless g allows the route and every parameter of query.
 func (g Grant) NewAPIRequest(ctx context.Context, route string, query url.Values) (*http.Request, error) {
 	isListed := slices.ContainsFunc(routes[g.API], func(pattern string) bool { return matches(route, pattern) })
 	for name := range query {
 		isListed = isListed && slices.Contains(parameters[g.API], name)
 	}
 	if !isListed {
-		return nil, Refusal("Blocked a request to the API of " + g.Name() + ". A turn can read only its issues, " +
+		return nil, RefusalError("Blocked a request to the API of " + g.Name() + ". A turn can read only its issues, " +
 			"pull requests, reviews and checks.")
 	}
 	target := g.apiURL() + "/" + route

@@ -36,13 +36,13 @@ var (
 	// ErrProbe reports the empty request with which Git tests its credentials before a large push.
 	ErrProbe = errors.New("the request has no command")
 	// ErrMalformed refuses a push that ReadPush cannot parse.
-	ErrMalformed = Refusal("Blocked a push that is not a plain, unsigned SHA-1 push.")
+	ErrMalformed = RefusalError("Blocked a push that is not a plain, unsigned SHA-1 push.")
 )
 
-// Refusal is the reason why a request was not sent to a Git host. The thread shows it.
-type Refusal string
+// RefusalError is the reason why a request was not sent to a Git host. The thread shows it.
+type RefusalError string
 
-func (r Refusal) Error() string { return string(r) }
+func (r RefusalError) Error() string { return string(r) }
 
 // ErrorReport returns a response to a push that makes Git print message and fail.
 func ErrorReport(message string) string { return packet(bandError+message+"\n") + flushPacket }
@@ -74,7 +74,7 @@ type Push struct {
 }
 
 // ReadPush reads a push through the signature of its pack. It accepts exactly one command, which must
-// create or move branch. The error is ErrProbe or a Refusal.
+// create or move branch. The error is ErrProbe or a RefusalError.
 func ReadPush(r io.Reader, branch string) (push Push, err error) {
 	var encoded strings.Builder
 	line, err := readPacket(r)
@@ -95,12 +95,12 @@ func ReadPush(r io.Reader, branch string) (push Push, err error) {
 		return push, ErrMalformed
 	}
 	if command[3] != ref || push.Commit == zeroID || next != "" {
-		return push, Refusal(fmt.Sprintf("Blocked a push. This thread can only create or move the branch %s, not %.80s.",
+		return push, RefusalError(fmt.Sprintf("Blocked a push. This thread can only create or move the branch %s, not %.80s.",
 			branch, describeOther(command[3], ref, push.Commit)))
 	}
 	requested := strings.Fields(command[4])
 	if slices.Contains(requested, "push-options") {
-		return push, Refusal("Blocked a push with options.")
+		return push, RefusalError("Blocked a push with options.")
 	}
 	signature := make([]byte, len(packSignature))
 	if _, err := io.ReadFull(r, signature); err != nil || string(signature) != packSignature {

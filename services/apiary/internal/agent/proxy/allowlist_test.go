@@ -145,7 +145,7 @@ func TestProxy_PassesCodexsSearchOnlyWithTheProvidersTools(t *testing.T) {
 	const body = `{"id":"1","model":"gpt","input":[],"commands":{"search_query":[{"q":"bees"}]},"settings":{}}`
 	require.Equal(t, http.StatusBadRequest, post(p, "/openai/alpha/search", p.secret, body).Code)
 	p.to.ModelPolicy.AllowProviderTools = true
-	require.Equal(t, body, post(p, "/openai/alpha/search", p.secret, body).Body.String())
+	require.JSONEq(t, body, post(p, "/openai/alpha/search", p.secret, body).Body.String())
 }
 
 // Each line of the file has a path, and the structure of a request that one of the pinned programs has sent.

@@ -65,7 +65,7 @@ func (p *Proxy) serveGitHost(host string) http.HandlerFunc {
 		}
 		isPush := service == githost.ReceivePack && r.Method == http.MethodPost
 		if err == nil && isPush {
-			err = p.push(w, r, target)
+			err = p.push(w, r, target) //nolint:contextcheck // a push outlasts its request
 		} else if err == nil {
 			err = p.fetch(w, r, target, service)
 		}
@@ -89,10 +89,10 @@ func (p *Proxy) countGitRequest(ctx context.Context, operation, outcome string) 
 func (p *Proxy) findGrant(r *http.Request, host string) (target githost.Grant, service string, err error) {
 	path, service, ok := githost.ParseRequest(r.Method, r.URL)
 	if !ok && strings.Contains(r.URL.Path, "/info/lfs/") {
-		return target, "", githost.Refusal(githost.LFSNotice)
+		return target, "", githost.RefusalError(githost.LFSNotice)
 	}
 	if !ok {
-		return target, "", githost.Refusal("Blocked a request to " + host + " that is not a Git fetch or push.")
+		return target, "", githost.RefusalError("Blocked a request to " + host + " that is not a Git fetch or push.")
 	}
 	for _, grant := range p.turn.Grants {
 		if grant.Host == host && strings.EqualFold(grant.Path, path) {
@@ -109,14 +109,14 @@ func (p *Proxy) findGrant(r *http.Request, host string) (target githost.Grant, s
 	return target, service, p.notGranted(target.Repository)
 }
 
-func (p *Proxy) notGranted(r githost.Repository) githost.Refusal {
-	return githost.Refusal(fmt.Sprintf("Blocked the repository %.100s. It is not granted to this channel.",
+func (p *Proxy) notGranted(r githost.Repository) githost.RefusalError {
+	return githost.RefusalError(fmt.Sprintf("Blocked the repository %.100s. It is not granted to this channel.",
 		p.turn.Secrets.Apply(r.Name())))
 }
 
 // reportGitError reports err to the thread and the log, and returns the outcome for the metric.
 func (p *Proxy) reportGitError(ctx context.Context, err error) string {
-	isRefusal := errors.As(err, new(githost.Refusal)) // a refusal is reported even if the program has hung up
+	isRefusal := errors.As(err, new(githost.RefusalError)) // a refusal is reported even if the program has hung up
 	if (isRefusal || ctx.Err() == nil) && p.turn.Activity.Report(activity.Git, p.turn.Secrets.Apply(err.Error())) {
 		p.turn.Log.WarnContext(ctx, "Git request failed", slog.Any("error", err))
 	}
@@ -182,7 +182,7 @@ func (p *Proxy) push(w http.ResponseWriter, r *http.Request, target githost.Gran
 		return err
 	}
 	if p.turn.Activity.CountPushAttempt() > maxPushes {
-		return githost.Refusal(fmt.Sprintf("Blocked a push. A turn can push %d times.", maxPushes))
+		return githost.RefusalError(fmt.Sprintf("Blocked a push. A turn can push %d times.", maxPushes))
 	}
 	// Otherwise a program that hangs up could start the team's CI and leave no trace in the thread.
 	ctx, cancel := p.detach(r)

@@ -63,7 +63,7 @@ func grant(t *testing.T, url string, handler http.HandlerFunc) *Proxy {
 
 func TestPush_IsSentOnlyIfTheRelayAllowsIt(t *testing.T) {
 	t.Parallel()
-	for refusal, want := range map[error][]string{nil: {"ask", "push", "audit"}, githost.Refusal("No."): {"ask"}} {
+	for refusal, want := range map[error][]string{nil: {"ask", "push", "audit"}, githost.RefusalError("No."): {"ask"}} {
 		var calls []string
 		p := startGitHost(t, func(w http.ResponseWriter, _ *http.Request) {
 			calls = append(calls, "push")

@@ -49,12 +49,13 @@ func (p *Proxy) readIssues(r *http.Request) ([]byte, error) {
 	})
 	switch {
 	case r.Method != http.MethodGet:
-		return nil, githost.Refusal("Blocked a write to a Git host's API. A turn can only read from it.")
+		return nil, githost.RefusalError("Blocked a write to a Git host's API. A turn can only read from it.")
 	case i < 0:
-		return nil, githost.Refusal(fmt.Sprintf("Blocked the issues of %.100s. They are not granted to this channel.",
+		return nil, githost.RefusalError(fmt.Sprintf("Blocked the issues of %.100s. They are not granted to this channel.",
 			p.turn.Secrets.Apply(name)))
 	case p.turn.Activity.CountAPIRequest() > maxAPIRequests:
-		return nil, githost.Refusal(fmt.Sprintf("Blocked a request to a Git host's API. A turn can send %d.", maxAPIRequests))
+		return nil, githost.RefusalError(fmt.Sprintf("Blocked a request to a Git host's API. A turn can send %d.",
+			maxAPIRequests))
 	}
 	grant := p.turn.Grants[i]
 	// One request at a time limits the memory for decoded responses. GitHub asks for that too.

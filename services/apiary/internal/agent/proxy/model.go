@@ -62,7 +62,7 @@ func (p *Proxy) serveModel(e modelapi.Endpoint) http.HandlerFunc {
 			http.Error(w, "the harness refused the request: "+err.Error(), http.StatusBadRequest)
 			return
 		}
-		p.callModel(w, r, e, body)
+		p.callModel(w, r, e, body) //nolint:contextcheck // a call outlasts its request
 	}
 }
 

@@ -30,7 +30,7 @@ func (p *Proxy) serveRelayGit(w http.ResponseWriter, r *http.Request) {
 		}
 		_, name, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, relayGitPath), "/")
 		p.reportGitError(r.Context(),
-			githost.Refusal(fmt.Sprintf("The relay refused a Git request for %.100q.", p.turn.Secrets.Apply(name))))
+			githost.RefusalError(fmt.Sprintf("The relay refused a Git request for %.100q.", p.turn.Secrets.Apply(name))))
 		return nil
 	}
 	relay.ServeHTTP(w, r)

@@ -181,7 +181,7 @@ func (d *Dir) Read(part helper.Part, restore func(io.Reader) error) error {
 	if part == helper.Caches {
 		name = cacheFile
 	}
-	archive, err := os.Open(filepath.Join(d.path, name)) //nolint:gosec // a constant name
+	archive, err := os.Open(filepath.Join(d.path, name))
 	if err != nil {
 		return err
 	}

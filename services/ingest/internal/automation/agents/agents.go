@@ -373,7 +373,7 @@ func (s *Server) revoke(ctx context.Context, c httpapi.Caller, in api.AgentRef) 
 
 // sqlAgentsTurns returns the newest $3 unfinished turns of agent $2.
 var sqlAgentsTurns = stmt.Query3[tenant.ID, nostr.PubKey, int, *turn](
-	selectTurns("$1")+`t.agent = $2 AND t.state = 'open' ORDER BY t.created_at DESC LIMIT $3`,
+	selectTurns+`t.agent = $2 AND t.state = 'open' ORDER BY t.created_at DESC LIMIT $3`,
 	stmt.Uses("turns_unfinished", "turn_approvals_turn"))
 
 // dismissTurns answers the prompts of an agent that the caller is about to revoke, while its key still exists. It

@@ -50,7 +50,7 @@ WHERE community_id = $1 AND pubkey = $2 AND seen_at < now() - interval '20 secon
 
 // sqlUnfinished returns the unfinished turns of channel $2. Unless $3 is empty, it returns those of that thread.
 var sqlUnfinished = stmt.Query3[tenant.ID, int64, []byte, *turn](
-	selectTurns("$1")+`t.channel_id = $2 AND t.state = 'open' AND $3::bytea IN ('', t.thread)
+	selectTurns+`t.channel_id = $2 AND t.state = 'open' AND $3::bytea IN ('', t.thread)
 ORDER BY t.created_at LIMIT 100`,
 	stmt.Uses("turns_channel", "turn_approvals_turn"))
 

@@ -37,14 +37,13 @@ const (
 	personOfTurn = `coalesce(t.person, t.asker)`
 )
 
-// selectTurns starts a query for the turns t of a community, with their channels ch. A condition must follow.
-func selectTurns(community string) string {
-	return `
+// selectTurns starts a query for the turns t of community $1, with their channels ch. A condition must follow.
+var selectTurns = `
 SELECT t.community_id AS community, t.agent, t.prompt AS id, t.channel_id AS channel, t.thread, t.asker, t.template,
     t.chain, t.callers, t.origin, t.state, t.notice, coalesce(t.id, '') AS credential, t.attempts, t.corrects,
     ` + personOfTurn + ` AS person, t.worked_seconds,
     t.progress, t.earlier_progress AS earlier, ` + isLeased("t.id") + ` AS leased, ` + isWaiting + ` AS waiting,
-    ` + access.OwnerOf(community, "t.agent") + ` AS owner, coalesce(ch.h, '') AS h,
+    ` + access.OwnerOf("$1", "t.agent") + ` AS owner, coalesce(ch.h, '') AS h,
     coalesce(ch.type = 'forum', false) AS forum, coalesce(ch.type = 'dm', false) AS direct,
     coalesce(ch.previous_required, false) AS previous_required,
     coalesce((SELECT depth FROM ingest.replies WHERE community_id = t.community_id AND id = t.prompt), 0) AS depth,
@@ -53,11 +52,10 @@ SELECT t.community_id AS community, t.agent, t.prompt AS id, t.channel_id AS cha
         WHERE a.community_id = t.community_id AND a.pubkey = t.agent) AS online
 FROM ingest.turns t
 LEFT JOIN ingest.channels_by_id(t.community_id, t.channel_id) AS ch ON true
-WHERE t.community_id = ` + community + ` AND `
-}
+WHERE t.community_id = $1 AND `
 
 var sqlTurn = stmt.Query2[tenant.ID, string, *turn](
-	selectTurns("$1")+`t.id = $2`,
+	selectTurns+`t.id = $2`,
 	stmt.Uses("turn_approvals_turn"))
 
 // sqlNextTurn returns a turn of agent $2 in a conversation where it has none running, unless it is working on
@@ -68,7 +66,7 @@ var sqlTurn = stmt.Query2[tenant.ID, string, *turn](
 var sqlNextTurn = stmt.Query3[tenant.ID, nostr.PubKey, int, *turn](`
 WITH running AS MATERIALIZED (
     SELECT channel_id, thread, `+personOfTurn+` AS person, `+isWaiting+` AS waiting FROM ingest.turns t
-    WHERE community_id = $1 AND agent = $2 AND state = 'open' AND `+isLeased("t.id")+`)`+selectTurns("$1")+`
+    WHERE community_id = $1 AND agent = $2 AND state = 'open' AND `+isLeased("t.id")+`)`+selectTurns+`
     t.agent = $2 AND t.state = 'open'
     AND NOT EXISTS (SELECT FROM running r WHERE r.channel_id = t.channel_id AND (r.thread = t.thread OR ch.type = 'dm'))
     AND (SELECT count(*) < `+strconv.Itoa(4*maxRunning)+` FROM running)

@@ -56,7 +56,7 @@ WHERE EXISTS (SELECT FROM ingest.hosted_agents a WHERE a.community_id = c.commun
 	stmt.Scans("prompt_cursors"), stmt.WallClock("a turn can be prompted again"))
 
 var sqlOverdue = stmt.Query2[tenant.ID, int, *turn](
-	selectTurns("$1")+isOverdue+` LIMIT $2`,
+	selectTurns+isOverdue+` LIMIT $2`,
 	stmt.Uses("turns_overdue", "turn_approvals_turn"))
 
 // due is a row of sqlDue.
