@@ -38,6 +38,10 @@ bench/counts: build #: SQL statements and stored bytes of this build, in three m
 bench/company: go web build nats-server #: Everyday operations with 100 members and with 10,000 (ARGS=-reduced, or -data DIR)
 	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium bin/bench company $(ARGS)
 
+bench/history: build #: Everyday reads in a company's first month and third year (ARGS=-reduced, or -data DIR; FROM upgrades a commit's data)
+	@$(if $(FROM),$(call build_base,$(FROM),apiary))
+	@bin/bench history $(if $(FROM),-from bin/base) $(ARGS)
+
 bench/cost: build nats-server #: What a person online costs (BASE is a commit, or a directory of binaries, to run at the same time)
 	@$(if $(BASE),$(call build_base,$(BASE),$(SERVICES) apiary))
 	@bin/bench cost $(if $(BASE),-base bin/base -people 1500) $(ARGS)

@@ -27,6 +27,7 @@ jobs:
           - chaos NAME=audit
           - chaos NAME=alerts
           - bench NAME=company
+          - bench NAME=history
           - bench NAME=cost
           - bench NAME=scaleout
           - test-weekly

@@ -2,6 +2,7 @@
 //
 //	bench compare  the cost of writes and queries, compared with another commit and other relays
 //	bench company  what everyday operations cost with 100 members and with 10,000
+//	bench history  what everyday reads cost in a company's first month and in its third year
 //	bench cost     what a person who is online costs, alone or compared with another commit
 //	bench scaleout how 1, 2 and 4 replicas of every service divide the work of one company
 //	bench standby  one community's writes with three ingest replicas and a synchronous standby
@@ -27,7 +28,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-const synopsis = "usage: bench compare|company|cost|scaleout|standby|fanout [flags]"
+const synopsis = "usage: bench compare|company|history|cost|scaleout|standby|fanout [flags]"
 
 func main() { cli.Main("bench", command) }
 
@@ -52,6 +53,8 @@ func command(ctx context.Context, args []string, out, _ io.Writer) error {
 		return compare.Run(ctx, args, out)
 	case "company":
 		return company.Run(ctx, args, out)
+	case "history":
+		return company.RunHistory(ctx, args, out)
 	case "cost":
 		return online.RunCost(ctx, args, out)
 	case "scaleout":

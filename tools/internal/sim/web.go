@@ -24,6 +24,20 @@ var (
 		48101, 48103)
 )
 
+// PageKinds returns the kinds in a page of a thread, or else of a channel.
+func PageKinds(thread bool) (kinds []nostr.Kind) {
+	for _, kind := range rowKinds {
+		kinds = append(kinds, nostr.Kind(kind)) //nolint:gosec // constants
+	}
+	if thread {
+		return kinds
+	}
+	return append(kinds, nostr.KindDeletion, nostr.KindDeleteEvent, nostr.KindMessageEdit, nostr.KindSystemMessage)
+}
+
+// PageSize is the number of rows in a full page of a channel or thread.
+const PageSize = 50
+
 // maxPresences is the number of people whose presence the web app watches.
 const maxPresences = 50
 
@@ -206,16 +220,23 @@ func (w *Web) Open(ctx context.Context, channel, thread string) (ids []string, e
 	if thread == "" {
 		group.Go(func() error { return w.watchActivity(ctx, channel) })
 	}
-	ids, err = w.loadMessages(ctx, channel, thread)
+	ids, err = w.loadMessages(ctx, channel, thread, "")
 	return ids, cmp.Or(group.Wait(), err)
 }
 
-// loadMessages loads the latest page of a channel or thread, and then its authors.
-func (w *Web) loadMessages(ctx context.Context, channel, thread string) (ids []string, err error) {
-	request := map[string]any{"channel": channel, "kinds": append(slices.Clone(rowKinds), 5, 9005), "limit": 50}
+// ScrollBack loads the page of a channel that precedes a message, and returns its IDs, oldest first.
+func (w *Web) ScrollBack(ctx context.Context, channel, before string) (ids []string, err error) {
+	return w.loadMessages(ctx, channel, "", before)
+}
+
+// loadMessages loads a page of a channel or thread, and then its authors. Without before, it is the latest page.
+func (w *Web) loadMessages(ctx context.Context, channel, thread, before string) (ids []string, err error) {
+	request := map[string]any{"channel": channel, "kinds": PageKinds(thread != ""), "limit": PageSize}
+	if before != "" {
+		request["before"] = before
+	}
 	if thread != "" {
 		request["thread"] = thread
-		request["kinds"] = rowKinds
 	}
 	var page struct{ Messages []struct{ ID, PubKey string } }
 	if err := w.Call(ctx, http.MethodPost, api.GetHistory.Path(), request, &page); err != nil {

@@ -32,6 +32,8 @@ type relay struct {
 	transport  *http.Transport
 	// check takes the failures of all clients. It ignores nil.
 	check func(error)
+	// keyOf returns a user's key.
+	keyOf func(user int) *nostr.SecretKey
 
 	bytes, events, presences atomic.Int64
 	// browsers holds each user's clients. A new client takes over their session, as a new tab would.
@@ -43,7 +45,7 @@ func newRelay(addr string, check func(error)) *relay {
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}
 	return &relay{
-		host: "localhost" + addr[strings.LastIndexByte(addr, ':'):], addr: addr, check: check,
+		host: "localhost" + addr[strings.LastIndexByte(addr, ':'):], addr: addr, check: check, keyOf: keyOf,
 		transport: &http.Transport{MaxIdleConnsPerHost: 64, DialContext: dial}, browsers: map[int][]*client{},
 	}
 }
@@ -81,9 +83,13 @@ type client struct {
 	check func(error)
 }
 
+func (r *relay) config(user int) nostrclient.Config {
+	return nostrclient.Config{URL: "ws://" + r.host, Addr: r.addr, Key: r.keyOf(user), Transport: r}
+}
+
 // client must not be called concurrently.
 func (r *relay) client(user int) *client {
-	u := sim.NewUser(nostrclient.Config{URL: "ws://" + r.host, Addr: r.addr, Key: keyOf(user), Transport: r})
+	u := sim.NewUser(r.config(user))
 	u.OnFrame = r.countFrame
 	c := &client{Web: sim.NewWeb(u), check: r.check}
 	for _, earlier := range r.browsers[user] {

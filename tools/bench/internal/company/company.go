@@ -1,8 +1,8 @@
 // Package company measures what everyday operations cost in a team of 100 and in a company of 10,000,
-// and checks the counts that guarantee P14 requires.
+// and checks the counts that guarantee P14 requires. For P18, [RunHistory] compares two ages instead.
 //
-// It fills a database with COPY, runs the all-in-one on it, and connects clients that send what the web
-// app sends. Statements and buffers come from pg_stat_statements. They do not depend on the machine.
+// Both fill a database, run the all-in-one on it, and connect clients that send what real apps send.
+// Statements and buffers come from pg_stat_statements. They do not depend on the machine.
 package company
 
 import (

@@ -108,6 +108,10 @@ func (p *postgres) create(ctx context.Context, name, template string) (*database
 			return nil, fmt.Errorf("create database %s: %w", name, err)
 		}
 	}
+	return p.connect(ctx, name)
+}
+
+func (p *postgres) connect(ctx context.Context, name string) (*database, error) {
 	u, err := url.Parse(p.cluster.URL())
 	if err != nil {
 		return nil, err

@@ -23,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/tools/bench/internal/corpus"
 )
 
 // A user's number is also their order of joining. The first users have fixed parts.
@@ -58,15 +59,6 @@ func secretOf(user int) string {
 func keyOf(user int) *nostr.SecretKey {
 	key, _ := nostr.ParseSecretKey(secretOf(user)) // almost every hash is a valid key
 	return key
-}
-
-// word returns the word with a given rank. All have six letters, so none is a prefix of another.
-func word(rank int) string {
-	var w []byte
-	for n := rank * 7919 % 216_000; len(w) < 6; n /= 60 {
-		w = append(w, "bdfgklmnprst"[n%12], "aeiou"[n/12%5])
-	}
-	return string(w)
 }
 
 // loader writes a company's rows as if they had arrived live over ten days. Signatures are zero.
@@ -282,7 +274,7 @@ func (l *loader) addMessages(ctx context.Context) error {
 		c, author, named := l.pickSpeakers()
 		words := make([]string, 6+l.random.IntN(24))
 		for j := range words {
-			words[j] = word(int(ranks.Uint64()))
+			words[j] = corpus.Word(int(ranks.Uint64()))
 		}
 		ev := &nostr.Event{
 			PubKey: l.keys[author], Kind: nostr.KindChat, Content: strings.Join(words, " "), Tags: nostr.Tags{inChannel(c)},
@@ -362,17 +354,23 @@ func (l *loader) addProfiles() {
 
 // store sets ev's ID and appends it to the log. channel is a surrogate key, or nil.
 func (l *loader) store(ev *nostr.Event, channel any, inThread bool) {
-	l.seq++
 	ev.ID = ev.ComputeID()
+	l.append(ev, channel, inThread)
+}
+
+// append adds ev to the log. tagKeys holds any keys that it has in addition to those of its tags.
+func (l *loader) append(ev *nostr.Event, channel any, inThread bool, tagKeys ...int64) {
+	l.seq++
 	raw := ev.AppendJSON(nil)
 	ord := commitlog.Ord(ev.CreatedAt, ev.ID)
-	var tagKeys []int64
 	for _, tag := range ev.Tags {
 		if tag[0] != "h" {
-			key := commitlog.IndexKey(l.salt, tag[0][0], tag[1])
-			tagKeys = append(tagKeys, key)
-			l.add("ingest.event_tags key ord seq kind", key, ord, l.seq, int(ev.Kind))
+			tagKeys = append(tagKeys, commitlog.IndexKey(l.salt, tag[0][0], tag[1]))
 		}
+	}
+	slices.Sort(tagKeys)
+	for _, key := range tagKeys {
+		l.add("ingest.event_tags key ord seq kind", key, ord, l.seq, int(ev.Kind))
 	}
 	l.add("ingest.events seq ord author_key created_at committed_at channel_id kind size in_thread imported id pubkey "+
 		"tag_keys body", l.seq, ord, commitlog.AuthorKey(ev.PubKey), ev.CreatedAt, time.Unix(ev.CreatedAt, 0), channel,

@@ -28,6 +28,9 @@ SELECT queryid, min(query), (sum(calls) FILTER (WHERE query !~* '^\s*(BEGIN|COMM
 FROM pg_stat_statements
 WHERE dbid = (SELECT oid FROM pg_database WHERE datname = $1) AND pg_get_userbyid(userid) <> current_user
 GROUP BY queryid`
+	sqlBuffers = `
+SELECT coalesce(sum(shared_blks_hit + shared_blks_read), 0)::float8 FROM pg_stat_statements(false)
+WHERE dbid = (SELECT oid FROM pg_database WHERE datname = $1) AND userid <> current_user::regrole`
 )
 
 // cost is what one operation takes, including the background work that it causes.
@@ -87,6 +90,12 @@ func (m *meter) read(ctx context.Context) sample {
 		s.cpu += float64(cpu.Milliseconds())
 	}
 	return s
+}
+
+// buffers returns only the total of the buffers, in a fraction of the time that read takes.
+func (m *meter) buffers(ctx context.Context) (total float64) {
+	m.relay.check(m.db.server.admin.QueryRow(context.WithoutCancel(ctx), sqlBuffers, m.db.name).Scan(&total))
+	return total
 }
 
 // minus returns s less a multiple of other. A periodic statement that ran less often than usual does
@@ -157,10 +166,14 @@ func (r *run) take(ctx context.Context, n int, work func()) cost {
 	work()
 	r.settle(ctx)
 	used := r.meter.read(ctx).minus(before, 1)
-	used = used.minus(r.meter.idle, used.seconds/r.meter.idle.seconds)
+	return used.minus(r.meter.idle, used.seconds/r.meter.idle.seconds).per(n)
+}
+
+// per returns the cost of one of the n operations that have used s.
+func (s sample) per(n int) cost {
 	times := float64(n)
-	c := cost{CPU: used.cpu / times, Bytes: used.bytes / times, Presences: used.presences / times}
-	for _, st := range used.statements {
+	c := cost{CPU: s.cpu / times, Bytes: s.bytes / times, Presences: s.presences / times}
+	for _, st := range s.statements {
 		st.calls /= times
 		st.buffers /= times
 		c.statements = append(c.statements, st)

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/bench/internal/corpus"
 	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
@@ -118,7 +119,7 @@ func (r *run) searches(ctx context.Context) {
 		c := r.relay.client(s.user)
 		var page struct{ Hits []object }
 		r.measureEach(ctx, searchPrefix+s.name, func(int) {
-			query := object{"query": word(s.rank), "prefix": true, "kinds": sim.MessageKinds}
+			query := object{"query": corpus.Word(s.rank), "prefix": true, "kinds": sim.MessageKinds}
 			c.call(ctx, http.MethodPost, "/search", query, &page)
 		})
 		if s.rank == 1 && len(page.Hits) == 0 {

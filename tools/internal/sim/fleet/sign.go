@@ -9,48 +9,13 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/btcsuite/btcd/btcec/v2"
-
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
-var challengeTag = sha256.Sum256([]byte("BIP0340/challenge"))
-
-// leakySigner makes BIP-340 signatures whose nonce is 1. They are valid and cost the relay as much as any
-// other, but take about 1 µs instead of 250. Each one reveals the secret key, so use it only for a scenario's
-// keys, which anyone can derive.
-type leakySigner struct {
-	public nostr.PubKey
-	secret btcec.ModNScalar // negated if necessary, so that its point has an even y
-}
-
-func newLeakySigner(key *nostr.SecretKey) *leakySigner {
-	raw, _ := hex.DecodeString(key.Hex()) // always hex
-	private, public := btcec.PrivKeyFromBytes(raw)
-	s := &leakySigner{public: key.PubKey(), secret: private.Key}
-	if public.Y().Bit(0) == 1 {
-		s.secret.Negate()
-	}
-	return s
-}
-
-// sign sets the event's PubKey, ID and Sig.
-func (s *leakySigner) sign(event *nostr.Event) {
-	event.PubKey = s.public
-	event.ID = event.ComputeID()
-	r := btcec.S256().Gx.FillBytes(event.Sig[:32])
-	challenge := sha256.New()
-	for _, part := range [][]byte{challengeTag[:], challengeTag[:], r, s.public[:], event.ID[:]} {
-		challenge.Write(part)
-	}
-	var scalar, nonce btcec.ModNScalar
-	scalar.SetByteSlice(challenge.Sum(nil))
-	scalar.Mul(&s.secret).Add(nonce.SetInt(1)).PutBytesUnchecked(event.Sig[32:])
-}
-
-// newHTTP is like [client.NewHTTP], but s signs the requests.
-func (s *leakySigner) newHTTP(cfg client.Config) *client.HTTPClient {
+// newSigningHTTP is like [client.NewHTTP], but s signs the requests.
+func newSigningHTTP(s *sim.LeakySigner, cfg client.Config) *client.HTTPClient {
 	cfg.Transport = &signingTransport{signer: s, tags: cfg.AuthTags, next: client.NewHTTP(cfg).Unauthenticated()}
 	cfg.Key = nil
 	return client.NewHTTP(cfg)
@@ -58,7 +23,7 @@ func (s *leakySigner) newHTTP(cfg client.Config) *client.HTTPClient {
 
 // signingTransport adds a NIP-98 token to each request that has no other credential.
 type signingTransport struct {
-	signer *leakySigner
+	signer *sim.LeakySigner
 	tags   nostr.Tags
 	next   *http.Client
 }
@@ -78,7 +43,7 @@ func (t *signingTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 		tags = append(tags, nostr.Tag{"payload", hex.EncodeToString(payload.Sum(nil))})
 	}
 	token := &nostr.Event{Kind: nostr.KindHTTPAuth, CreatedAt: time.Now().Unix(), Tags: append(tags, t.tags...)}
-	t.signer.sign(token)
+	t.signer.Sign(token)
 	req = req.Clone(req.Context())
 	req.Header.Set("Authorization", "Nostr "+base64.StdEncoding.EncodeToString(token.AppendJSON(nil)))
 	return t.next.Transport.RoundTrip(req)

@@ -41,7 +41,7 @@ type user struct {
 	scenario.Member
 	run      *Fleet
 	device   *sim.User
-	signer   *leakySigner
+	signer   *sim.LeakySigner
 	self     []string // the public key, as a filter value
 	channels []string
 	// opPrefix and speed distinguish the noisy tenant.
@@ -65,10 +65,10 @@ type user struct {
 func newUser(r *Fleet, m scenario.Member) *user {
 	key := r.Key(m.Role, m.Index)
 	u := &user{
-		Member: m, run: r, signer: newLeakySigner(key), self: []string{key.PubKey().String()}, speed: 1,
+		Member: m, run: r, signer: sim.NewLeakySigner(key), self: []string{key.PubKey().String()}, speed: 1,
 		connected: make(chan struct{}), latest: map[bool]*nostr.Event{}, roots: map[string][]*nostr.Event{},
 	}
-	u.device = &sim.User{Config: r.WebSocket(m.Community, key), Lazy: m.Lazy, SignLogin: u.signer.sign}
+	u.device = &sim.User{Config: r.WebSocket(m.Community, key), Lazy: m.Lazy, SignLogin: u.signer.Sign}
 	if m.Desktop {
 		u.socketCooldown = new(cooldown)
 		u.httpCooldown = new(cooldown)
@@ -79,7 +79,7 @@ func newUser(r *Fleet, m scenario.Member) *user {
 	}
 	cfg := r.HTTP(m.Community, key)
 	cfg.AuthTags = u.device.Config.AuthTags
-	u.device.HTTP = u.signer.newHTTP(cfg)
+	u.device.HTTP = newSigningHTTP(u.signer, cfg)
 	context.AfterFunc(r.killed, u.device.HTTP.Close)
 	for _, channel := range m.Channels {
 		u.channels = append(u.channels, r.ChannelID(m.Community, channel))
@@ -316,7 +316,7 @@ func (u *user) send(event *nostr.Event, due time.Time, transmit func() error) er
 		// The tag keeps IDs distinct within a second.
 		event.Tags = append(event.Tags, nostr.Tag{"request", strconv.FormatInt(due.UnixNano(), 10)})
 	}
-	u.signer.sign(event)
+	u.signer.Sign(event)
 	if timed {
 		return u.run.ledger.publish(event, transmit)
 	}

@@ -1,0 +1,213 @@
+package company
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/bench/internal/corpus"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
+	"github.com/apiary-relay/apiary/tools/internal/summary"
+)
+
+const (
+	// probeInterval is the pause between a colleague's requests of one type.
+	probeInterval = 100 * time.Millisecond
+	searchers     = 6
+
+	// The erasure starts with the newest events, so the oldest is found at once.
+	sqlBotRemains = `
+SELECT (SELECT ord FROM ingest.events WHERE community_id = @community AND author_key = ingest.author_key($1)
+    ORDER BY ord LIMIT 1) IS DISTINCT FROM (SELECT ord FROM ingest.events WHERE community_id = @community AND id = $2)`
+	sqlBotEvents = `
+SELECT count(*) FROM ingest.events WHERE community_id = @community AND author_key = ingest.author_key($1)`
+)
+
+// probe holds the results of a repeated request.
+type probe struct {
+	Requests int `json:"requests"`
+	// Slow counts timeouts and refusals, and Wrong counts other failures.
+	Slow   int     `json:"slow"`
+	Wrong  int     `json:"wrong"`
+	Median float64 `json:"median_ms"`
+	Worst  float64 `json:"worst_ms"`
+
+	latencies []float64
+	// err is the first wrong result, or else a timeout.
+	err error
+}
+
+// repeat makes requests until done is set, and at least one.
+func (p *probe) repeat(
+	ctx context.Context, done *atomic.Bool, pause time.Duration, request func(context.Context) error,
+) {
+	for again := true; again; again = !done.Load() && lifecycle.Sleep(ctx, pause) {
+		start := time.Now()
+		err := request(ctx)
+		p.latencies = append(p.latencies, milliseconds(time.Since(start)))
+		if err != nil && p.Wrong == 0 {
+			p.err = err
+		}
+		switch {
+		case errors.Is(err, errSlow):
+			p.Slow++
+		case err != nil:
+			p.Wrong++
+		}
+	}
+	p.Requests = len(p.latencies)
+	p.Median = summary.Quantile(p.latencies, 0.5)
+	p.Worst = summary.Quantile(p.latencies, 1)
+}
+
+// phase holds a colleague's latencies while something else happens.
+type phase struct {
+	Name  string `json:"meanwhile"`
+	Posts probe  `json:"posts"`
+	Pages probe  `json:"pages"`
+	// Rate is the number of searches or erased events per second.
+	Rate float64 `json:"per_second"`
+}
+
+// upgrade holds what users saw from the start of the migration until the indexes were complete.
+type upgrade struct {
+	// Migration and Background are in seconds. Migration is 0 unless older binaries served meanwhile.
+	Migration  float64 `json:"migration_seconds"`
+	Background float64 `json:"background_seconds"`
+	Posts      probe   `json:"posts"`
+	Searches   probe   `json:"searches"`
+}
+
+// post returns a request that posts in a channel that no other operation reads.
+func (h *ageRun) post(ctx context.Context) func(context.Context) error {
+	c := h.as(ctx, corpus.Colleague)
+	return func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, readTimeout)
+		defer cancel()
+		_, err := c.Publish(ctx, nostr.KindChat, "see you at the standup in ten minutes",
+			nostr.Tag{"h", h.Channels[corpus.Scratch].ID}, sim.Nonce())
+		return classify(err)
+	}
+}
+
+// observe adds a phase that lasts as long as work. The colleague reads the bot's channel.
+func (h *ageRun) observe(ctx context.Context, name string, work func()) *phase {
+	p := phase{Name: name}
+	post := h.post(ctx)
+	page := h.page(ctx, name, corpus.Colleague, corpus.Builds, nil, nil)
+	var done atomic.Bool
+	var colleague sync.WaitGroup
+	colleague.Go(func() { p.Posts.repeat(ctx, &done, probeInterval, post) })
+	colleague.Go(func() {
+		p.Pages.repeat(ctx, &done, probeInterval, func(ctx context.Context) error {
+			got, err := page.fetch(ctx, nil)
+			if err == nil && got.size() == 0 {
+				return errors.New("the page is empty")
+			}
+			return err
+		})
+	})
+	work()
+	done.Store(true)
+	colleague.Wait()
+	h.phases = append(h.phases, p)
+	return &h.phases[len(h.phases)-1]
+}
+
+// disturb observes the idle server, and then six people who repeat an expensive search.
+func (h *ageRun) disturb(ctx context.Context) {
+	h.observe(ctx, "Nothing", func() { lifecycle.Sleep(ctx, h.flags.hold) })
+	var searches []read
+	for i := range searchers {
+		searches = append(searches, h.find(ctx, "", searchOptions{user: corpus.FirstOrdinary + i}, phrase("is in the")))
+	}
+	var answered atomic.Int64
+	start := time.Now()
+	p := h.observe(ctx, `Six people repeat the search "is in the"`, func() {
+		each(searches, searchers, func(op read) {
+			for time.Since(start) < h.flags.hold && ctx.Err() == nil {
+				if _, err := op.fetch(ctx, nil); err == nil {
+					answered.Add(1)
+				} else {
+					lifecycle.Sleep(ctx, probeInterval) // the relay may refuse searches to protect the others
+				}
+			}
+		})
+	})
+	p.Rate = float64(answered.Load()) / time.Since(start).Seconds()
+}
+
+// erase observes the first seconds of the bot's request to vanish (NIP-62). It spoils the data.
+func (h *ageRun) erase(ctx context.Context) {
+	if h.db.name == h.Name {
+		h.Finished = false
+		h.check(h.db.server.saveProgress(ctx, h.age))
+	}
+	bot := h.as(ctx, corpus.Bot)
+	key := bot.Config.PubKey()
+	before := one[int64](ctx, h.run, sqlBotEvents, key[:])
+	start := time.Now()
+	p := h.observe(ctx, fmt.Sprintf("The bot's %d events are erased", before), func() {
+		id, _ := nostr.ParseID(bot.publish(ctx, nostr.KindVanish, "", nostr.Tag{"relay", "ALL_RELAYS"}))
+		for time.Since(start) < h.flags.hold && one[bool](ctx, h.run, sqlBotRemains, key[:], id[:]) {
+			lifecycle.Sleep(ctx, probeInterval)
+		}
+	})
+	took := time.Since(start)
+	after := one[int64](ctx, h.run, sqlBotEvents, key[:])
+	p.Rate = float64(before-after) / took.Seconds()
+}
+
+// watchUpgrade posts and searches during work, and returns its duration in seconds.
+func (h *ageRun) watchUpgrade(ctx context.Context, work func()) float64 {
+	recent := searchOptions{recent: true}
+	searches := []read{
+		h.find(ctx, "rare word", recent, word(corpus.RareWord)),
+		h.find(ctx, "recent messages", recent, word("timeout")),
+		h.find(ctx, "quiet author", recent, from(corpus.Lurker)),
+		h.find(ctx, "abandoned channel", recent, word("the"), h.in(corpus.Abandoned)),
+	}
+	post := h.post(ctx)
+	var done atomic.Bool
+	var users sync.WaitGroup
+	users.Go(func() { h.upgrade.Posts.repeat(ctx, &done, probeInterval, post) })
+	users.Go(func() {
+		p := &h.upgrade.Searches
+		p.repeat(ctx, &done, 5*probeInterval, func(ctx context.Context) error {
+			op := searches[len(p.latencies)%len(searches)]
+			if err := op.try(ctx); err != nil {
+				return fmt.Errorf("%s: %w", op.name, err)
+			}
+			return nil
+		})
+	})
+	start := time.Now()
+	work()
+	took := time.Since(start)
+	done.Store(true)
+	users.Wait()
+	return took.Seconds()
+}
+
+// migrate changes the schema with the new binaries, while the older binaries serve.
+func (h *ageRun) migrate(ctx context.Context) {
+	h.upgrade.Migration = h.watchUpgrade(ctx, func() {
+		//nolint:gosec // not user input
+		cmd := exec.CommandContext(ctx, filepath.Join(h.flags.bin, "apiary"), "migrate", "up", "--postgres.url", h.db.url)
+		if output, err := cmd.CombinedOutput(); err != nil {
+			h.check(fmt.Errorf("migrate: %w\n%s", err, output))
+		}
+	})
+}
+
+// awaitUpgrade waits until the server has built the indexes that the data lacks.
+func (h *ageRun) awaitUpgrade(ctx context.Context) {
+	h.upgrade.Background = h.watchUpgrade(ctx, func() { h.check(h.db.awaitIndexes(ctx)) })
+}
