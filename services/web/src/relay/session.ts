@@ -218,11 +218,15 @@ export function restoreSession() {
   // Tabs sign in and out together. A tab left on the sign-in screen could otherwise overwrite the key.
   addEventListener("storage", () => {
     const { state } = parseObject<{ state: Session }>(localStorage.getItem("session") ?? "");
-    const { credentials } = useSession.getState();
+    const { credentials, backedUp, remindAt = 0 } = useSession.getState();
     const hasNewSession = relaySigns() && JSON.stringify(state?.credentials) !== JSON.stringify(credentials);
-    if ((state?.pubkey ?? "") === me() && !hasNewSession) return;
-    sessionStorage.clear();
-    location.reload();
+    if ((state?.pubkey ?? "") !== me() || hasNewSession) {
+      sessionStorage.clear();
+      return location.reload();
+    }
+    // This tab's next change would otherwise bring back a reminder that another tab has dismissed.
+    if (state?.backedUp && !backedUp) useSession.setState({ backedUp: true });
+    if (state?.remindAt && state.remindAt > remindAt) useSession.setState({ remindAt: state.remindAt });
   });
 }
 
