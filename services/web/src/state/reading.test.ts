@@ -28,3 +28,9 @@ test("rows that become unread again must be seen again", () => {
   assert.equal(reading.advance(rows, {}, ["b", "c", "d"]), undefined);
   assert.equal(reading.advance(rows, unread, []), undefined);
 });
+
+test("rows that were on screen count once the position reaches them", () => {
+  const reading = new Reading("me");
+  reading.advance(rows, { first: "trimmed", last: "d" }, ["b", "c"]);
+  assert.equal(reading.advance(rows, unread, ["d"]), "d");
+});

@@ -12,11 +12,12 @@ export class Reading {
   advance(rows: Event[], unread: Partial<Unread>, onScreen: string[]) {
     const first = rows.findIndex(({ id }) => id === unread.first);
     const last = rows.findIndex(({ id }) => id === unread.last);
-    const candidates = (first < 0 ? [] : rows.slice(first, last < 0 ? undefined : last + 1))
+    const candidates = (unread.first ? rows.slice(Math.max(0, first), last < 0 ? undefined : last + 1) : [])
       .filter((row) => row.pubkey !== this.me && !isPlaceholder(row))
       .map(({ id }) => id);
     // Rows that are already read are forgotten, so that marking them as unread has a lasting effect.
     this.#seen = new Set(candidates.filter((id) => this.#seen.has(id) || onScreen.includes(id)));
+    if (first < 0) return; // the position can still reach these rows, after a slow save or on another device
     const unseen = candidates.findIndex((id) => !this.#seen.has(id));
     return unseen < 0 ? candidates.at(-1) : candidates[unseen - 1];
   }
