@@ -13,11 +13,11 @@ const precompress: Plugin = {
   },
 };
 
-/** Adds the packages that only the Markdown worker uses to the licenses, because Vite omits workers. */
+/** Adds the packages that only the workers use to the licenses, because Vite omits workers. */
 const workerLicenses: Plugin = {
   name: "worker-licenses",
   writeBundle({ dir }) {
-    for (const name of ["entities", "marked-footnote", "parse5"]) {
+    for (const name of ["entities", "highlight.js", "marked-footnote", "parse5"]) {
       const root = `${import.meta.dirname}/node_modules/${name}`;
       const { version, license } = JSON.parse(readFileSync(`${root}/package.json`, "utf8"));
       const file = readdirSync(root).find((file) => /^license/i.test(file));

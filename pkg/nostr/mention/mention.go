@@ -25,6 +25,9 @@ const (
 	maxLength = 80
 	// maxCandidates limits the names that one mention can stand for.
 	maxCandidates = 32
+	// maxUnderscores is the longest run of underscores that joins a name to a word. Without a limit,
+	// every position of a long run would search to its end.
+	maxUnderscores = 8
 )
 
 var (
@@ -145,7 +148,9 @@ func endsName(last rune, rest string) bool {
 	}
 	rest, hasHyphen := strings.CutPrefix(rest, "-")
 	if !hasHyphen {
-		rest = strings.TrimLeft(rest, "_")
+		for range maxUnderscores {
+			rest = strings.TrimPrefix(rest, "_")
+		}
 	}
 	next, _ := utf8.DecodeRuneInString(rest)
 	return isUnspaced(last) || !isSpacedLetter(next)

@@ -1,6 +1,7 @@
 package mention
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -34,4 +35,9 @@ func TestMissed_ListsUnknownAndSharedNamesOutsideCode(t *testing.T) {
 	names := map[string][]string{"ada l": {"1"}, "bo": {"2", "3"}}
 	require.Equal(t, []string{"@cy", "@bo"}, Missed("@ada l, _@cy_, @bo and @cy", names))
 	require.Empty(t, Missed("`@param` x@cy @types/node https://x/@cy @@ -1 @5pm\n```\n@override", names))
+}
+
+func TestCandidates_DoNotSearchToTheEndOfALongRun(t *testing.T) {
+	run := "@Kim" + strings.Repeat("_", 256<<10)
+	require.Equal(t, Candidates(run+" "), Candidates(run+"x"))
 }

@@ -9,7 +9,7 @@ import { membersOf } from "../state/members";
 import { keySuffix, nameKey, qualifiedName } from "../state/namesakes";
 import { confirmNames, everybody, isNamed, type Profile, profileOf, useProfiles } from "../state/people";
 import { joinsSign } from "../state/words";
-import { findReferences, longestFirst, type Reference, type Syntax } from "../ui/markup";
+import { findReferences, longestFirst, proseOf, type Reference, type Syntax } from "../ui/markup";
 import type { Target } from "./completion";
 import type { Draft } from "./useDraft";
 
@@ -54,9 +54,9 @@ const afterHashSign = new RegExp(String.raw`[#＃](?<!${joinsSign}.)(?![\s#＃])
 const fragments = (text: string, pattern: RegExp) =>
   [...new Set([...text.matchAll(pattern)].map((match) => match[1] ?? ""))].slice(-maxSearches);
 
-/** Returns the texts after @ and after #. It skips URLs, so that a link does not wait for a lookup. */
+/** Returns the texts after @ and after #. It skips code and links, which must not wait for a lookup. */
 function fragmentsOf(text: string) {
-  const prose = text.replace(/:\/\/[!-~]+/g, " ");
+  const prose = proseOf(text);
   return { names: fragments(prose, afterAtSign), links: fragments(prose, afterHashSign) };
 }
 

@@ -3,7 +3,7 @@ import { useHashLocation } from "wouter/use-hash-location";
 import { api } from "../relay/http";
 import type { Contents } from "../relay/schema";
 import type { Markup } from "../ui/markup";
-import { parseInWorker } from "../ui/slowMarkup";
+import { parseInWorker } from "../ui/workers";
 import { scrollToAnchor, showDocument } from "./documentDom";
 import { fragmentOf, type Location, linkedPath, viewPath } from "./paths";
 import { revealMarkdown } from "./reveal";

@@ -18,7 +18,8 @@ const spacedLetter = String.raw`(?!${unspaced})[\p{L}\p{N}]`;
  */
 export const joinsSign = String.raw`(?![\p{sc=Arabic}\p{sc=Hebrew}])${spacedLetter}\p{M}*_*`;
 
-const continuesWord = new RegExp(`^(?:-|_*)${spacedLetter}`, "u");
+/** The limit on underscores keeps each position of a long run from searching to its end. */
+const continuesWord = new RegExp(`^(?:-|_{0,8})${spacedLetter}`, "u");
 const endsUnspaced = new RegExp(`${unspaced}$`, "u");
 
 /** Reports whether a name can end at an index of text. "Anne" cannot end in "Anne-Marie". */
@@ -32,6 +33,9 @@ export function endsName(text: string, index: number): boolean {
 export const nameEnds = (text: string) =>
   [...text.matchAll(/\S/gu)].map((char) => char.index + char[0].length).filter((end) => endsName(text, end));
 
+/** Normalizing takes quadratic time in the accents of one letter. UAX 15 allows a limit of 30. */
+const excessAccents = /([\p{M}\uff9e\uff9f]{30})[\p{M}\uff9e\uff9f]+/gu;
+
 /** Returns the same text for names that differ only in case, width or the encoding of accents. */
 export const foldName = (name: string) =>
-  name.normalize("NFKC").replaceAll("İ", "i").toLowerCase().replaceAll("ς", "σ");
+  name.replace(excessAccents, "$1").normalize("NFKC").replaceAll("İ", "i").toLowerCase().replaceAll("ς", "σ");

@@ -4,14 +4,14 @@ import { useEffectEvent, useLayoutEffect, useRef, useState } from "react";
 import { createPortal } from "react-dom";
 import { isHex32 } from "../relay/events";
 import { relayUrl } from "../relay/http";
-import { script } from "../relay/scripts";
 import { me } from "../relay/session";
 import { channelPath } from "../state/channels";
 import { showError } from "./actions";
 import { EmojiImage } from "./emoji";
-import { type Markup, maxSyncLength, type Reference, type Syntax, toHtml } from "./markup";
+import { maxPageCost, parsingCost } from "./limits";
+import { type Markup, type Reference, type Syntax, toHtml } from "./markup";
 import { candidatesIn } from "./references";
-import { parseInWorker } from "./slowMarkup";
+import { highlightInWorker, parseInWorker } from "./workers";
 
 /** Longer code blocks start collapsed. */
 const maxExpandedLines = 20;
@@ -19,8 +19,6 @@ const maxExpandedLines = 20;
 const maxHighlightedLength = 20_000;
 /** The grammar of diffs takes linear time. */
 const maxDiffLength = 100_000;
-/** Once the code blocks of one text have taken this long to highlight, the others stay plain. */
-const highlightBudgetMs = 500;
 
 /** Further custom emoji in a text stay codes. */
 const maxImages = 200;
@@ -39,16 +37,18 @@ function wrap(element: Element, wrapper: HTMLElement) {
   wrapper.append(element);
 }
 
-const loadHighlighter = script(() => import("highlight.js/lib/common"), "default");
-
-async function highlight(code: HTMLElement, budget = { ms: highlightBudgetMs }) {
-  const language = code.className.replace("language-", "");
-  if (!language || code.textContent.length > (language === "diff" ? maxDiffLength : maxHighlightedLength))
-    return;
-  const { default: hljs } = await loadHighlighter();
-  const start = performance.now();
-  if (budget.ms > 0 && hljs.getLanguage(language)) hljs.highlightElement(code);
-  budget.ms -= performance.now() - start;
+/** Colors code elements in turn. It stops if one takes too long, or once they have left the page. */
+async function highlight(elements: Iterable<Element>) {
+  for (const code of elements) {
+    const language = code.className.replace("language-", "");
+    const text = code.textContent;
+    if (!language || text.length > (language === "diff" ? maxDiffLength : maxHighlightedLength)) continue;
+    const result = await new Promise<{ html?: string } | null>((resolve) =>
+      highlightInWorker({ text, language }, resolve),
+    );
+    if (!result || !code.isConnected) return;
+    if (result.html) code.innerHTML = result.html;
+  }
 }
 
 function copyButton(text: string) {
@@ -82,10 +82,8 @@ function decorateCode(pre: HTMLElement) {
 
 /** Adds buttons and colors to the code blocks in sanitized HTML. */
 export function decorateCodeBlocks(root: DocumentFragment) {
-  const budget = { ms: highlightBudgetMs };
   root.querySelectorAll("pre").forEach(decorateCode);
-  for (const code of root.querySelectorAll<HTMLElement>("pre > code"))
-    highlight(code, budget).catch(console.warn);
+  void highlight(root.querySelectorAll("pre > code"));
 }
 
 /** Reports whether a link leads to a message of this community, which opens in place. */
@@ -162,14 +160,17 @@ export function Markdown({ text, references = [], syntax = "markdown", onPerson 
   const openPerson = useEffectEvent((pubkey: string) => onPerson?.(pubkey));
   useLayoutEffect(() => {
     const job = { text, references: JSON.parse(json), syntax };
-    const show = (parsed: Markup | null) => {
+    let shown = false;
+    const show = (markup: Markup | null) => {
+      if (!markup) return;
       const found: Slot[] = [];
-      container.current?.replaceChildren(
-        render(parsed ?? toHtml(text, job.references, syntax), openPerson, found),
-      );
+      container.current?.replaceChildren(render(markup, openPerson, found));
       setSlots(found.length > 0 ? found : noSlots);
+      shown = true;
     };
-    return text.length > maxSyncLength ? parseInWorker(job, show) : show(null);
+    const cancel = parsingCost(text) > maxPageCost ? parseInWorker(job, show) : undefined;
+    if (!shown) show(toHtml(text, job.references, syntax));
+    return cancel;
   }, [text, json, syntax]);
   return (
     <>
@@ -185,7 +186,7 @@ export function SourceCode({ text, language }: { text: string; language: string 
   useLayoutEffect(() => {
     const code = create("code", { className: `language-${language.replace(/\W/g, "")}`, textContent: text });
     container.current?.replaceChildren(code);
-    if (text.length <= maxHighlightedLength) highlight(code).catch(console.warn);
+    if (text.length <= maxHighlightedLength) void highlight([code]);
   }, [text, language]);
   return <span ref={container} translate="no" />;
 }

@@ -3,6 +3,7 @@
 import { Marked } from "marked";
 import footnotes from "marked-footnote";
 import { defaultTreeAdapter, parseFragment, serialize } from "parse5";
+import { proportionalOutput } from "./limits";
 import { checkbox, codeBlock } from "./markup";
 
 // The page cannot interrupt its own parser and layout, so these limit what the page gets.
@@ -22,7 +23,7 @@ export function documentHtml(text: string): string {
   const source = text
     .replace(/^\uFEFF/, "")
     .replace(frontMatter, (_, yaml) => `${codeBlock(yaml, "yaml")}\n`);
-  const marked = new Marked(footnotes(), {
+  const marked = new Marked(footnotes(), proportionalOutput(source), {
     renderer: { checkbox },
     walkTokens(token) {
       if (token.type === "text") token.escaped = false; // Marked stops escaping after a tag such as <code>

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { Lexer } from "marked";
-import { codeBlock, endsInCodeBlock, findReferences, longestFirst, toHtml } from "./markup";
+import { Lexer, Tokenizer } from "marked";
+import { documentHtml } from "./documentSyntax";
+import { codeBlock, endsInCodeBlock, findReferences, longestFirst, proseOf, toHtml } from "./markup";
 
 const references = ["@Sam", "@Sam Lee", "@*(", "#dev"].map((source) => ({ source })).sort(longestFirst);
 
@@ -33,11 +34,13 @@ test("findReferences finds the people whom the relay and the CLI find", () => {
   );
   const people = table.names.map((name) => ({ source: `@${name}` })).sort(longestFirst);
   for (const syntax of ["chat", "markdown"] as const) {
-    const found = table.cases.map(({ text }) => ({
-      text,
-      mentions: findReferences(text, people, syntax).map(({ source }) => source.slice(1)),
-    }));
-    assert.deepEqual(found, table.cases);
+    for (const prefix of ["", `${"a@_".repeat(700)}\n\n`]) {
+      const found = table.cases.map(({ text }) => ({
+        text,
+        mentions: findReferences(prefix + text, people, syntax).map(({ source }) => source.slice(1)),
+      }));
+      assert.deepEqual(found, table.cases);
+    }
   }
 });
 
@@ -167,4 +170,80 @@ test("the chat syntax does not parse the inside of markup that it rejects", (t) 
     toHtml(text, [], "chat");
     assert.equal(parses.mock.callCount(), 1, text);
   }
+});
+
+test("crafted text does not reach the parser, and is shown whole", (t) => {
+  const blocks = t.mock.method(Lexer.prototype, "blockTokens", () => []);
+  for (const text of [
+    "a@_".repeat(5000),
+    `${"*a ".repeat(5000)}a*`,
+    "\\[".repeat(7000),
+    "あ_".repeat(7000),
+    `a|b\n-${" ".repeat(15_000)}x`,
+    `${"- ".repeat(300)}a${"\n".repeat(15_000)} b`,
+    `${"a@_".repeat(300)}\n\n`.repeat(15),
+  ]) {
+    assert.ok(chatHtml(text) === `<p>${text}</p>`, text.slice(0, 20));
+    assert.equal(blocks.mock.callCount(), 0);
+  }
+});
+
+test("the parts of a text share one limit", (t) => {
+  const searches = t.mock.method(Tokenizer.prototype, "emStrong");
+  toHtml(`${"a@_".repeat(300)}\n~~~\n~~~\n`.repeat(15), []);
+  assert.ok(searches.mock.callCount() < 2000);
+  assert.doesNotMatch(toHtml("~~~\n~~~\n".repeat(20_000), []).html, /<pre>/);
+});
+
+test("a long answer is formatted at once", () => {
+  const section = `## Step\n\n${"Run `make test`, and read **all** of its output. ".repeat(6)}\n\n- a\n- b\n\n`;
+  assert.equal(toHtml(section.repeat(25), []).html.match(/<h2>/g)?.length, 25);
+});
+
+test("the words around a long code block are formatted at once", () => {
+  const code = "f(a[0], *b);\n".repeat(2000);
+  const { html } = toHtml(`**Look**\n${codeBlock(code, "c")}\n@Sam`, references);
+  assert.ok(html.startsWith(`<p><strong>Look</strong></p>\n<pre><code>${code}\n</code></pre><p><mark`));
+});
+
+test("a table or a link's definition cannot multiply a text", () => {
+  for (const text of [
+    `${"|a".repeat(100)}\n${"|-".repeat(100)}\n${"a\n".repeat(200)}`,
+    `[a]: https://a.test/${"b".repeat(5000)}\n\n${"[a]\n\n".repeat(500)}`,
+    `[a]: /b "${"c".repeat(5000)}"\n\n${"[a]\n\n".repeat(500)}`,
+  ]) {
+    assert.ok(toHtml(text, []).html.length < 20 * text.length);
+    assert.ok(documentHtml(text).length < 20 * text.length);
+  }
+  assert.match(toHtml("a|b|c\n-|-|-\nd\n\n[e]\n\n[e]: https://a.test", []).html, /<td>d<.*<a href/s);
+});
+
+test("crafted names take a limited amount of work", (t) => {
+  const { normalize } = String.prototype;
+  let characters = 0;
+  t.mock.method(String.prototype, "normalize", function (this: string, form: string) {
+    characters += this.length;
+    assert.doesNotMatch(this, /\p{M}{31}/u, "sorting accents takes quadratic time");
+    assert.ok(characters < 500_000);
+    return normalize.call(this, form);
+  });
+  for (const [text, source] of [
+    ["#a-".repeat(20_000), `${"#a-".repeat(20)}#`],
+    ["#a-".repeat(20_000), `${"#a-".repeat(5000)}#`],
+    [`@a${"\u0301\u0323".repeat(1000)}`, "@a"],
+  ] as const) {
+    characters = 0;
+    assert.deepEqual(findReferences(text, [{ source }]), []);
+  }
+});
+
+test("code and links need no lookup of names", () => {
+  const text = "@Sam `@param` https://a.test/#/m\n```\n@Override\n```\n#dev";
+  assert.deepEqual(proseOf(text).match(/[@#]\S*/g), ["@Sam", "#dev"]);
+});
+
+test("a pasted banner does not hide a later mention", () => {
+  assert.deepEqual(findReferences(`${`${"#".repeat(80)}\n`.repeat(200)}@Sam`, references), [
+    { source: "@Sam" },
+  ]);
 });

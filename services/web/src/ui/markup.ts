@@ -2,13 +2,11 @@
 
 import { Marked, type MarkedExtension, type TokenizerAndRendererExtension } from "marked";
 import { chatHooks, chatTokenizer } from "./chatSyntax";
+import { maxPageCost, parsingCost, proportionalOutput } from "./limits";
 import { candidatesIn, type Occurrence, type Reference, ReferenceFinder } from "./references";
 import { everyScript } from "./scriptSyntax";
 
 export { longestFirst, type Reference } from "./references";
-
-/** Crafted Markdown can take quadratic time to parse, so slowMarkup.ts parses longer text. */
-export const maxSyncLength = 16_000;
 
 /** How text is read: as GitHub Flavored Markdown without HTML, or as the subset in chatSyntax.ts. */
 export type Syntax = "markdown" | "chat";
@@ -59,6 +57,22 @@ function splitAtFences(text: string): Segment[] {
   return segments;
 }
 
+/** Captures a code span, a link or a URL. pkg/nostr/mention has the same pattern. */
+const codeOrLink = /(`[^`\n]+`|\[[^[\]\n]*\]\(https?:\/\/[^\s)]*|(?::\/\/|\bwww\.)[!-~]+)/;
+
+/** Returns text without its code and links, which mention nobody. It takes linear time. */
+export const proseOf = (text: string) =>
+  splitAtFences(text)
+    .flatMap(({ lines, fence }) =>
+      fence
+        ? []
+        : lines
+            .join("\n")
+            .split(codeOrLink)
+            .filter((_, i) => i % 2 === 0),
+    )
+    .join("\n");
+
 /** Reports whether text ends inside a fenced code block. */
 export const endsInCodeBlock = (text: string) => Boolean(splitAtFences(text).at(-1)?.fence);
 
@@ -73,12 +87,18 @@ export function codeBlock(code: string, language = ""): string {
   return `${fence}${language}\n${code}\n${fence}`;
 }
 
-/** Converts text, which stays unformatted if it exceeds maxLength. Where several references match, the first wins. */
+/** A text with more code blocks and stretches of prose is not formatted in parts. */
+const maxSegments = 100;
+
+/**
+ * Converts text. Where several references match, the first wins. If its parsingCost exceeds maxCost, the
+ * prose between its code blocks is converted in parts, and the parts that exceed it stay unformatted.
+ */
 export function toHtml(
   text: string,
   references: Reference[],
   syntax: Syntax = "markdown",
-  maxLength = maxSyncLength,
+  maxCost = maxPageCost,
 ): Markup {
   const candidates = candidatesIn(text, references);
   const finder = new ReferenceFinder(candidates);
@@ -99,7 +119,7 @@ export function toHtml(
     },
     renderer: ({ reference, raw }) => mark({ reference, raw }),
   };
-  const marked = new Marked(everyScript, {
+  const marked = new Marked(everyScript, proportionalOutput(text), {
     breaks: true,
     extensions: candidates.length > 0 ? [extension] : [],
     tokenizer: { html: () => undefined, tag: () => undefined }, // HTML is ordinary text
@@ -110,27 +130,37 @@ export function toHtml(
   });
   if (syntax === "chat") marked.use(chat);
 
-  const unformatted = (prose: string) => {
-    const parts = finder
-      .split(prose)
-      .map((part) => (typeof part === "string" ? escapeHtml(part) : mark(part)));
-    return `<p class="unformatted">${parts.join("")}</p>`;
+  const markAll = (prose: string) =>
+    prose
+      .split(codeOrLink)
+      .flatMap((part, i) => (i % 2 === 0 ? finder.split(part) : part))
+      .map((part) => (typeof part === "string" ? escapeHtml(part) : mark(part)))
+      .join("");
+  const unformatted = (html: string) => `<p class="unformatted">${html}</p>`;
+  let budget = maxCost;
+  const parse = (source: string) => {
+    const cost = parsingCost(source);
+    if (cost > budget) return;
+    budget -= cost;
+    try {
+      return marked.parse(source, { async: false });
+    } catch {
+      return; // deep nesting overflows the stack
+    }
   };
-  try {
-    return {
-      html: text.length > maxLength ? unformatted(text) : marked.parse(text, { async: false }),
-      found,
-    };
-  } catch {
-    return { html: unformatted(text), found }; // deep nesting overflows the stack
-  }
+  const parseParts = () => {
+    const parts = splitAtFences(text).map(({ lines, fence }) => ({ source: lines.join("\n"), fence }));
+    if (parts.length > maxSegments)
+      return unformatted(parts.map(({ source, fence }) => (fence ? escapeHtml : markAll)(source)).join("\n"));
+    const convert = ({ source, fence }: (typeof parts)[number]) =>
+      fence
+        ? `<pre><code>${escapeHtml(source)}\n</code></pre>`
+        : (parse(source) ?? unformatted(markAll(source)));
+    return parts.map(convert).join("");
+  };
+  return { html: parse(text) ?? parseParts(), found };
 }
 
 /** Returns the references that would be highlighted in text. */
-export function findReferences(text: string, references: Reference[], syntax?: Syntax): Reference[] {
-  if (candidatesIn(text, references).length === 0) return [];
-  if (text.length <= maxSyncLength) return toHtml(text, references, syntax).found;
-  // Long text is mostly a pasted code block, whose names must notify nobody.
-  const prose = splitAtFences(text).flatMap(({ lines, fence }) => (fence ? [""] : lines));
-  return toHtml(prose.join("\n"), references, syntax).found;
-}
+export const findReferences = (text: string, references: Reference[], syntax?: Syntax): Reference[] =>
+  candidatesIn(text, references).length > 0 ? toHtml(text, references, syntax).found : [];

@@ -1,4 +1,4 @@
-// The web worker of slowMarkup.ts. It answers a job with "started", and then with the result or null.
+// Parses Markdown for workers.ts. It answers a job with "started", and then with the result or null.
 
 import { boundedHtml, documentHtml } from "./documentSyntax";
 import { type Reference, type Syntax, toHtml } from "./markup";

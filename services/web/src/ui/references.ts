@@ -39,18 +39,36 @@ const endsInWord = new RegExp(`${joinsSign}$`, "u");
 const contextLength = 16;
 /** Typed text can be this many times as long as a name, because accents can be encoded separately. */
 const maxExpansion = 3;
+/** The length of the longest name that is found, as typed. */
+const maxNameLength = 300;
+/** The characters that are compared in one text, which suffice for about 1,000 references. */
+const maxCompared = 200_000;
+/** Each comparison counts as this many further characters. */
+const comparisonCost = 30;
+/** A heading or a row of number signs is not a name. */
+const nameStart = /^(?:[@＠]|[#＃](?![#＃]))\S/;
 
-/** Finds references in a text. Where several match, the first wins. */
+/** Finds references in a text. Where several match, the first wins. It finds no more after maxCompared. */
 export class ReferenceFinder {
   readonly #keys: string[];
   readonly #start: RegExp;
+  readonly #everyStart: RegExp;
   readonly #maxLength: number;
+  #budget = maxCompared;
 
   constructor(private readonly references: Reference[]) {
     const codes = references.filter((code) => !isName(code)).map(({ source }) => escapeRegExp(source));
     this.#keys = references.map(({ source }) => foldName(source));
     this.#start = new RegExp(["[@＠#＃](?<![A-Za-z0-9].)", ...codes].join("|"), "u");
-    this.#maxLength = maxExpansion * Math.max(0, ...this.#keys.map(({ length }) => length));
+    this.#everyStart = new RegExp(this.#start, "gu");
+    const longest = Math.max(0, ...this.#keys.map(({ length }) => length));
+    this.#maxLength = Math.min(maxExpansion * longest, maxNameLength);
+  }
+
+  #fold(text: string): string {
+    if (this.#budget <= 0) return "";
+    this.#budget -= text.length + comparisonCost;
+    return foldName(text);
   }
 
   /** Returns the first index of text at which a reference can start. */
@@ -58,16 +76,18 @@ export class ReferenceFinder {
 
   /** Returns the reference with which text starts, if the text before it allows one. */
   at(text: string, before: string): Occurrence | undefined {
+    if (this.#budget <= 0) return;
     const head = text.slice(0, this.#maxLength);
     const context = before.slice(-contextLength);
-    const folded = /^[@＠#＃]/.test(head) && !endsInWord.test(context) ? foldName(head) : "";
+    const folded = nameStart.test(head) && !endsInWord.test(context) ? this.#fold(head) : "";
     for (const [i, reference] of this.references.entries()) {
       const { source } = reference;
       if (!isName(reference)) {
-        const isWhole = head.startsWith(source) && !/[A-Za-z0-9]$/.test(context);
-        if (isWhole && endsName(text, source.length)) return { reference, raw: source };
+        if (!text.startsWith(source)) continue;
+        this.#budget -= comparisonCost;
+        if (!/[A-Za-z0-9]$/.test(context) && endsName(text, source.length)) return { reference, raw: source };
       } else if (folded.startsWith(this.#keys[i] as string)) {
-        const end = nameEnds(head).find((end) => foldName(head.slice(0, end)) === this.#keys[i]);
+        const end = nameEnds(head).find((end) => this.#fold(head.slice(0, end)) === this.#keys[i]);
         if (end) return { reference, raw: text.slice(0, end) };
       }
     }
@@ -77,7 +97,7 @@ export class ReferenceFinder {
   split(text: string): (string | Occurrence)[] {
     const parts: (string | Occurrence)[] = [];
     let done = 0;
-    for (const { index } of text.matchAll(new RegExp(this.#start, "gu"))) {
+    for (const { index } of text.matchAll(this.#everyStart)) {
       const found = index >= done && this.at(text.slice(index), text.slice(0, index));
       if (!found) continue;
       parts.push(text.slice(done, index), found);
