@@ -20,12 +20,18 @@ test("the list follows new messages until the reader scrolls", async ({ owner, n
   let count = 0;
   const post = () => authors[++count % authors.length]?.publish(Kind.Chat, general, note(count));
   const newest = () => message(page, `note ${count}.`);
+  const unreadBar = page.locator(".unread-messages");
   while (count < maxRows - 10) await post();
+  await expect(newest()).toBeInViewport();
+  // If more than a screenful arrives between two frames, some rows are never on screen and stay unread.
+  await owner.post("/api/read", { marks: [{ channel: "general" }] });
+  await expect(unreadBar).toHaveCount(0);
   while (count < maxRows + 10) {
     await post();
     await expect(newest()).toBeInViewport();
   }
   await expect(button(page, "Jump to latest")).toBeHidden();
+  await expect(unreadBar, "the rows that were followed through the trim are read").toHaveCount(0);
 
   await page.getByRole("log").hover();
   await page.mouse.wheel(0, -300);
