@@ -145,17 +145,23 @@ func (h *ageRun) webReads(ctx context.Context) []read {
 	}
 }
 
-// unread returns a read of the unread summary. Its size is the number of channels, of which least must be unread.
+// unread returns a read of the unread summary, which must list at least least channels. Its size is the number of
+// messages that it counts or names.
 func (h *ageRun) unread(ctx context.Context, name string, user, least int) read {
 	c := h.as(ctx, user)
 	return counted(name, least, func(ctx context.Context) (int, error) {
 		summary, err := api.GetUnread.Call(ctx, c, api.UnreadQuery{})
-		for _, unread := range summary.Channels {
-			if ch := h.reference.channels[unread.Channel]; ch == nil || !ch.Has(user) || unread.Count == 0 {
-				return 0, fmt.Errorf("channel %s is listed with %d unread messages", unread.Channel, unread.Count)
-			}
+		if err == nil && len(summary.Channels) < least {
+			err = fmt.Errorf("%d channels are unread, want at least %d", len(summary.Channels), least)
 		}
-		return len(summary.Channels), err
+		size := len(summary.Following) + len(summary.Unanswered)
+		for _, unread := range slices.Concat(summary.Channels, summary.Threads) {
+			if ch := h.reference.channels[unread.Channel]; ch == nil || !ch.Has(user) {
+				return 0, fmt.Errorf("the user is not in the listed channel %s", unread.Channel)
+			}
+			size += unread.Count
+		}
+		return size, err
 	})
 }
 

@@ -6,6 +6,7 @@
 package online
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -22,6 +23,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/bench/internal/company"
+	"github.com/apiary-relay/apiary/tools/bench/internal/corpus"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 	"github.com/apiary-relay/apiary/tools/internal/sim"
 	"github.com/apiary-relay/apiary/tools/internal/sim/fixture"
@@ -46,6 +49,7 @@ var services = []string{"gateway", "ingest", "fanout", "search", "audit", "workf
 type options struct {
 	programs           local.Config // only Bin and NATSServer
 	scenario, profiles string
+	history            string
 	people             int
 	warmUp, hold       time.Duration
 	explain            bool
@@ -55,7 +59,8 @@ type options struct {
 func (o *options) parse(flags *flag.FlagSet, args []string) error {
 	o.programs.AddFlags(flags)
 	flags.StringVar(&o.scenario, "scenario", "tools/loadgen/scenarios/online.toml", "the company; its ramp is ignored")
-	flags.IntVar(&o.people, "people", referencePeople, "number of people online in each cluster")
+	flags.StringVar(&o.history, "history", "", "the -data directory of bench history, to use a copy of its old company")
+	flags.IntVar(&o.people, "people", 0, "number of people online in each cluster (default 4000, or 500 with -history)")
 	flags.DurationVar(&o.warmUp, "warm-up", time.Minute, "time from the last login to the measurement")
 	flags.DurationVar(&o.hold, "hold", time.Minute, "length of the measurement")
 	flags.BoolVar(&o.explain, "explain", false, "list the processes, RPCs and statements behind the totals")
@@ -63,6 +68,10 @@ func (o *options) parse(flags *flag.FlagSet, args []string) error {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
+	if o.history != "" {
+		o.people = cmp.Or(o.people, corpus.Users)
+	}
+	o.people = cmp.Or(o.people, referencePeople)
 	if o.people < 1 || o.hold < time.Second {
 		return errors.New("-people must be at least 1, and -hold at least 1s")
 	}
@@ -102,6 +111,11 @@ func (o options) build(ctx context.Context, dir string, sites []*site) (err erro
 			return err
 		}
 		s.company.Population.ConnectRate /= float64(len(sites)) // logins cost more than all that follows
+		if o.history != "" {
+			if err := company.CopyOld(ctx, o.history, s.config.Data); err != nil {
+				return err
+			}
+		}
 	}
 	group, groupCtx := errgroup.WithContext(ctx)
 	for _, s := range sites {
@@ -115,8 +129,14 @@ func (o options) parseCompany() (*scenario.Scenario, error) {
 	if err != nil {
 		return nil, err
 	}
-	return scenario.Parse(o.scenario, string(text), fmt.Sprint("population.humans=", o.people),
-		"ramp=[{users=1, hold_secs=1}]", `target.community_host_template="{run}-{i}.localhost"`)
+	settings := []string{fmt.Sprint("population.humans=", o.people), "ramp=[{users=1, hold_secs=1}]"}
+	if o.history == "" {
+		settings = append(settings, `target.community_host_template="{run}-{i}.localhost"`)
+	} else { // the run ID gives the people the old company's keys and channels
+		settings = append(settings, fmt.Sprintf("run_id=%q", corpus.RunID), `target.community_host_template=""`,
+			"shape.history_messages_per_channel=0")
+	}
+	return scenario.Parse(o.scenario, string(text), settings...)
 }
 
 func (s *site) seed(ctx context.Context) error {

@@ -112,3 +112,12 @@ func TestDesktop_ResumesWithOverlap(t *testing.T) {
 		require.Contains(t, requests[len(requests)-1], fmt.Sprintf(`"since":%d`, r.Started.Unix()+offset))
 	}
 }
+
+func TestHuman_ScrollsBackFromThePageOnScreen(t *testing.T) {
+	relay := new(fakeRelay)
+	ops := relay.run(t, "human.scrolls_per_hour = 3600").Total().Ops
+	pages := relay.matching("top_level")
+	require.Zero(t, ops["scroll_back"].Errors)
+	require.NotContains(t, pages[0], "before_id")
+	require.Contains(t, pages[len(pages)-1], `"before_id":"older"`)
+}

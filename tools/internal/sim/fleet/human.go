@@ -20,9 +20,6 @@ const (
 	recoveryTimeout = 10 * time.Minute
 )
 
-// OpOpen measures how long a human waits for a channel's latest messages.
-const OpOpen = "open_channel"
-
 // human is a user of a chat client.
 type human struct {
 	*user
@@ -32,6 +29,7 @@ type human struct {
 	web      *web
 	started  atomic.Bool    // a session has loaded its data
 	storm    chan time.Time // requests a reconnect
+	view     atomic.Pointer[view]
 
 	// These fields belong to the goroutine that runs the sessions.
 	random  *rand.Rand
@@ -98,16 +96,6 @@ func (h *human) whileOnline(ctx context.Context, name string, perHour float64, f
 	})
 }
 
-func (h *human) openChannel(ctx context.Context, due time.Time, channel string) error {
-	if h.web == nil {
-		return h.try(ctx, OpOpen, due, requestTimeout, h.fetch(channelWindow(channel)))
-	}
-	return h.try(ctx, OpOpen, due, requestTimeout, func(ctx context.Context) error {
-		_, err := h.web.app.Open(ctx, channel, "")
-		return err
-	})
-}
-
 func (h *human) startActivity(ctx context.Context) {
 	rates := h.run.Human
 	if h.web == nil { // the web app announces its status once per connection
@@ -118,9 +106,7 @@ func (h *human) startActivity(ctx context.Context) {
 	h.whileOnline(ctx, "typing", rates.Typing, func(due time.Time, random *rand.Rand) error {
 		return h.publish(ctx, "typing", due, sdk.Typing(sdk.NewMessage(h.pickChannel(random), "")))
 	})
-	h.whileOnline(ctx, "open", rates.Opens, func(due time.Time, random *rand.Rand) error {
-		return h.openChannel(ctx, due, h.pickChannel(random))
-	})
+	h.startReading(ctx)
 	h.poisson(ctx, "message", rates.Messages, func(due time.Time, random *rand.Rand) error {
 		channel := h.pickChannel(random)
 		if h.run.Shape.ThreadRoots == 0 || random.Float64() >= rates.ReplyFraction || !h.isOnline() {

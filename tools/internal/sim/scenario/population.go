@@ -144,6 +144,11 @@ func (s *Scenario) Visitor(n int) Member {
 	return m
 }
 
+// Partner returns the index of the human with whom m has a conversation. The humans of a community form pairs.
+func (s *Scenario) Partner(m Member) int {
+	return (m.Index/s.Shape.Communities^1)*s.Shape.Communities + m.Community
+}
+
 // Added returns the members that a ramp step adds across all shards, in start order.
 func (s *Scenario) Added(step int) []Member {
 	previous := 0.0
@@ -180,6 +185,10 @@ func (s *Scenario) Rosters() [][][]*Member {
 	}
 	return rosters
 }
+
+// SearchWords are what humans search for. [Scenario.Text] puts the first three in about 75%, 5% and 0.2% of the
+// messages. The others find English text, such as an imported history.
+var SearchWords = []string{"word1", "word10", "wordzz", "release", "timeout", "release notes"}
 
 // Text pads prefix with words to the scenario's message size.
 func (s *Scenario) Text(prefix string) string {

@@ -81,6 +81,9 @@ type HumanRates struct {
 	Typing        float64 `toml:"typing_per_hour" max:"3600000"`
 	Reactions     float64 `toml:"reactions_per_hour" max:"3600000"`
 	Opens         float64 `toml:"opens_per_hour" max:"3600000"`
+	Scrolls       float64 `toml:"scrolls_per_hour" max:"3600000"`
+	Conversations float64 `toml:"conversations_per_hour" max:"3600000"`
+	Searches      float64 `toml:"searches_per_hour" max:"3600000"`
 	ReplyFraction float64 `toml:"thread_reply_fraction" max:"1"`
 	Presence      Seconds `toml:"presence_interval_secs" min:"1"`
 	MeanSession   Seconds `toml:"mean_session_secs"`

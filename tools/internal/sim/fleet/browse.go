@@ -1,0 +1,117 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
+	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
+)
+
+// OpOpen measures how long a human waits for a channel's latest messages.
+const OpOpen = "open_channel"
+
+// view is the channel that a human has on screen, and where its next older page starts.
+type view struct {
+	channel string
+	// older is nil if there are no older messages.
+	older *cursor
+}
+
+// startReading schedules what a human reads on purpose, as opposed to what the app reads by itself.
+func (h *human) startReading(ctx context.Context) {
+	rates := h.run.Human
+	schedule := func(name, op string, perHour float64, read func(context.Context, *rand.Rand) error) {
+		h.whileOnline(ctx, name, perHour, func(due time.Time, random *rand.Rand) error {
+			return h.try(ctx, op, due, requestTimeout, func(ctx context.Context) error { return read(ctx, random) })
+		})
+	}
+	schedule("open", OpOpen, rates.Opens, func(ctx context.Context, random *rand.Rand) error {
+		return h.show(ctx, view{channel: h.pickChannel(random)})
+	})
+	schedule("scroll", "scroll_back", rates.Scrolls, h.scrollBack)
+	schedule("conversation", "open_conversation", rates.Conversations, h.openConversation)
+	schedule("search", "search", rates.Searches, h.search)
+}
+
+// show loads the older page of v, or its latest page if it has none, and puts that page on screen.
+func (h *human) show(ctx context.Context, v view) (err error) {
+	if h.web != nil {
+		v.older, err = h.web.loadPage(ctx, v)
+	} else {
+		v.older, err = h.loadWindow(ctx, v)
+	}
+	if err == nil {
+		h.view.Store(&v)
+	}
+	return err
+}
+
+func (h *human) loadWindow(ctx context.Context, v view) (older *cursor, err error) {
+	f := channelWindow(v.channel)
+	if v.older != nil {
+		f["until"] = v.older.CreatedAt
+		f["before_id"] = v.older.ID
+	}
+	events, err := h.query(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	return windowCursor(events)
+}
+
+func (w *web) loadPage(ctx context.Context, v view) (older *cursor, err error) {
+	var ids []string
+	if v.older == nil {
+		ids, err = w.app.Open(ctx, v.channel, "")
+	} else {
+		ids, err = w.app.ScrollBack(ctx, v.channel, v.older.ID)
+	}
+	if len(ids) == sim.PageSize {
+		older = &cursor{ID: ids[0]}
+	}
+	return older, err
+}
+
+// scrollBack opens another channel if the human has reached the start, so that each scroll costs a page.
+func (h *human) scrollBack(ctx context.Context, random *rand.Rand) error {
+	if v := h.view.Load(); v != nil && v.older != nil {
+		return h.show(ctx, *v)
+	}
+	return h.show(ctx, view{channel: h.pickChannel(random)})
+}
+
+// openConversation asks the relay for the conversation with the human's partner, and shows it.
+func (h *human) openConversation(ctx context.Context, _ *rand.Rand) error {
+	request := sdk.OpenDM()
+	request.Tags = append(request.Tags, nostr.Tag{"p", h.run.pubKey(h.run.Partner(h.Member))})
+	var receipt sdk.Receipt
+	err := h.send(request, time.Now(), func() (err error) {
+		receipt.Message, err = h.device.HTTP.Publish(ctx, request)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	var opened struct {
+		Channel string `json:"channel_id"`
+	}
+	if !receipt.Response(&opened) {
+		return fmt.Errorf("the relay named no conversation: %.100q", receipt.Message)
+	}
+	return h.show(ctx, view{channel: opened.Channel})
+}
+
+func (h *human) search(ctx context.Context, random *rand.Rand) error {
+	word := pick(random, scenario.SearchWords)
+	if h.web == nil {
+		return h.fetch(filter{"kinds": postKinds, "search": word, "limit": 20})(ctx)
+	}
+	_, err := api.SearchText.Call(ctx, h.web.app, api.SearchRequest{Query: word, Prefix: true})
+	return err
+}
