@@ -213,7 +213,7 @@ test("the composer handles code, input methods, files and emoji", async ({ owner
     const code = Array.from({ length: 300 }, (_, i) => `    line(${i}, "${"x".repeat(50)}")`).join("\n");
     await owner.publish(Kind.Chat, general, `**Long** listing\n\`\`\`js\n${code}\n\`\`\``);
     const listing = message(page, "listing");
-    await expect(listing.locator(".hljs-string").first(), "both workers have answered").toBeVisible();
+    await expect(listing.locator("code.language-js"), "the worker has replaced the preview").toBeVisible();
     expect(await listing.locator("pre").textContent()).toBe(`${code}\n`);
     await expect(listing.locator("strong")).toHaveText("Long");
     expect((await listing.boundingBox())?.height).toBeLessThan(400);
