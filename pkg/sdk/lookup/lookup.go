@@ -173,20 +173,15 @@ func OnlyUser(ctx context.Context, c *sdk.Client, text string, matches map[nostr
 }
 
 // candidates returns at least the users who have the name. While all profiles fit in one request, it returns
-// those, which adds banned users and names that the relay has not indexed yet.
-func candidates(ctx context.Context, c *sdk.Client, name string) (users []api.User, err error) {
-	events, err := sdk.Collect(c.Events(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindMetadata}, Limit: new(pageSize)}))
-	if err != nil {
-		return nil, err
+// those, which adds banned users and names that the relay has not indexed yet. Otherwise only a moderator finds
+// banned users, and only the latest api.MaxModerationLimit of them.
+func candidates(ctx context.Context, c *sdk.Client, name string) ([]api.User, error) {
+	users, err := usersWithProfiles(ctx, c, nil)
+	if err != nil || len(users) < pageSize {
+		return users, err
 	}
-	if len(events) < pageSize {
-		for _, e := range events {
-			var p sdk.Profile
-			_ = json.Unmarshal([]byte(e.Content), &p) // keep the fields that are valid
-			p.PubKey = e.PubKey
-			users = append(users, api.User{PubKey: e.PubKey, Name: strings.TrimSpace(p.Label())})
-		}
-		return users, nil
+	if users, err = bannedUsers(ctx, c); err != nil {
+		return nil, err
 	}
 	for u, err := range c.FindUsers(ctx, api.Paging{Search: name}) {
 		if err != nil {
@@ -195,6 +190,41 @@ func candidates(ctx context.Context, c *sdk.Client, name string) (users []api.Us
 		users = append(users, u)
 	}
 	return users, nil
+}
+
+// usersWithProfiles returns up to pageSize of the given users, or of all users if keys is nil.
+func usersWithProfiles(ctx context.Context, c *sdk.Client, keys []nostr.PubKey) (users []api.User, err error) {
+	filter := nostr.Filter{Kinds: []nostr.Kind{nostr.KindMetadata}, Authors: keys, Limit: new(pageSize)}
+	events, err := sdk.Collect(c.Events(ctx, filter))
+	for _, e := range events {
+		var p sdk.Profile
+		_ = json.Unmarshal([]byte(e.Content), &p) // keep the fields that are valid
+		p.PubKey = e.PubKey
+		users = append(users, api.User{PubKey: e.PubKey, Name: strings.TrimSpace(p.Label())})
+	}
+	return users, err
+}
+
+// bannedUsers returns the banned users, whom the directory omits. Without them, a moderator who names a leaver
+// would get a colleague with the same name. It returns none if the caller is not a moderator.
+func bannedUsers(ctx context.Context, c *sdk.Client) ([]api.User, error) {
+	if c.PubKey().IsZero() {
+		return nil, nil
+	}
+	list, err := api.ListRestrictions.Call(ctx, c, api.ModerationQuery{Limit: new(api.MaxModerationLimit)})
+	if err != nil && !errors.Is(err, sdk.ErrDenied) {
+		return nil, err
+	}
+	var keys []nostr.PubKey
+	for _, r := range list {
+		if r.Banned {
+			keys = append(keys, r.PubKey)
+		}
+	}
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	return usersWithProfiles(ctx, c, keys)
 }
 
 // current exchanges the replaced keys among matches for their replacements. It drops unclaimed
