@@ -130,7 +130,7 @@ func pruneJob(env *boot.Env, name string, prune pruneFunc) lifecycle.Job {
 		}
 		return prune(ctx, env.Log, now)
 	}
-	return lifecycle.Job{Name: name, Interval: 10 * time.Minute, Retry: time.Minute, Step: step}
+	return lifecycle.Job{Name: name, Interval: 10 * time.Minute, Retry: time.Minute, Step: lifecycle.Paced(step)}
 }
 
 type purgeFunc = func(context.Context, commitlog.Purge) (done bool, err error)

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/sdk/auditlog"
 )
@@ -47,7 +48,7 @@ var (
 
 // Verify checks all retained entries of a log against its latest checkpoint and returns the log. It
 // returns ErrCorrupt if they do not match. It accepts auditlog.LogResigned entries, which are
-// reported when they are appended.
+// reported when they are appended. It pauses after each page, as bulk work does.
 //
 // If cutoff is not zero, Verify also finds the leading entries that are older than it, for Prune.
 func (s *Store) Verify(ctx context.Context, community tenant.ID, cutoff clock.Time) (*Log, error) {
@@ -55,7 +56,7 @@ func (s *Store) Verify(ctx context.Context, community tenant.ID, cutoff clock.Ti
 	if err != nil {
 		return nil, err
 	}
-	if err = l.verify(ctx, cutoff); !errors.Is(err, ErrCorrupt) {
+	if err = l.verify(ctx, cutoff, lifecycle.Pace); !errors.Is(err, ErrCorrupt) {
 		return l, err
 	}
 	// Entries also go missing if another replica prunes or purges the log during the check.
@@ -86,10 +87,11 @@ func VerifyIn(ctx context.Context, tx pgx.Tx, secret []byte, community tenant.ID
 		}
 		l.Note = string(resigned)
 	}
-	return signed, l.verify(ctx, clock.Time{})
+	return signed, l.verify(ctx, clock.Time{}, func(context.Context, time.Time) {})
 }
 
-func (l *Log) verify(ctx context.Context, cutoff clock.Time) error {
+// verify calls pace between two pages, with the time at which the earlier page began.
+func (l *Log) verify(ctx context.Context, cutoff clock.Time, pace func(context.Context, time.Time)) error {
 	corrupt := func(err error) error { return fmt.Errorf("%w: %w", ErrCorrupt, err) }
 	if l.unsigned {
 		return corrupt(fmt.Errorf("entry %d: not covered by a checkpoint", l.Size))
@@ -105,6 +107,7 @@ func (l *Log) verify(ctx context.Context, cutoff clock.Time) error {
 	}
 	expiring := !cutoff.Time().IsZero()
 	for next := &omitted.Size; next != nil; {
+		start := time.Now()
 		page, err := l.List(ctx, Query{From: *next, To: l.Size, Limit: api.MaxAuditPage})
 		if err != nil {
 			return err
@@ -121,7 +124,9 @@ func (l *Log) verify(ctx context.Context, cutoff clock.Time) error {
 				}
 			}
 		}
-		next = page.Next
+		if next = page.Next; next != nil {
+			pace(ctx, start)
+		}
 	}
 	if _, err := v.Finish(); err != nil {
 		return corrupt(err)
@@ -163,9 +168,11 @@ func (s *Store) Prune(ctx context.Context, l *Log, cutoff clock.Time) (dropped i
 		dropped = before - l.First
 	}
 	for more := true; more; {
+		start := time.Now()
 		if err := sqlPrune(l.community).Scan(ctx, s.DB, &more); err != nil {
 			return dropped, fmt.Errorf("prune entries: %w", err)
 		}
+		lifecycle.Pace(ctx, start)
 	}
 	return dropped, nil
 }
