@@ -17,13 +17,14 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/declaration"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
 )
 
 // Page sizes of maintenance jobs. The small ones limit how long a community stays locked.
 const (
 	rowPage      = 1000
-	expiryPage   = 200
+	resealPage   = 200
 	channelPage  = 100
 	reminderPage = 100
 	vanishPage   = 16 // users
@@ -54,12 +55,12 @@ func (s *Service) jobs() []lifecycle.Job {
 		},
 		{Name: "postgres-settings", Interval: time.Hour, Step: s.checkDurability},
 		{Name: "relay-key", Local: true, Interval: 10 * time.Second, Step: lifecycle.WhileFull(channelPage, s.syncRelayKey)},
-		{Name: "escrow-secret", Local: true, Interval: time.Hour, Step: lifecycle.UntilEmpty(expiryPage, s.accounts.Reseal)},
-		{Name: "retention", Interval: time.Minute, Timeout: retention.Lease, Step: s.applyRetention},
-		{Name: "storage-quotas", Local: true, Interval: 5 * time.Second, Step: s.eventQuota.Step},
+		{Name: "escrow-secret", Local: true, Interval: time.Hour, Step: lifecycle.UntilEmpty(resealPage, s.accounts.Reseal)},
+		{Name: "retention", Interval: time.Minute, Timeout: retention.Interval, Step: s.applyRetention},
+		{Name: "storage-quotas", Local: true, Interval: 5 * time.Second, Step: lifecycle.Paced(s.eventQuota.Step)},
 		{Name: "legal-holds", Local: true, Interval: time.Minute, Step: lifecycle.Sequence(
 			s.countHolds,
-			lifecycle.WhileFull(rowPage, s.sweep("held events", retention.HoldGrace, s.releaseHeldEvents)),
+			lifecycle.Paced(lifecycle.WhileFull(rowPage, s.sweep("held events", retention.HoldGrace, s.releaseHeldEvents))),
 		)},
 		{Name: "declaration", Local: true, Interval: time.Minute, Step: lifecycle.Once(s.countConflicts)},
 		{Name: "age-metrics", Local: true, Interval: time.Minute, Step: lifecycle.Sequence(
@@ -69,7 +70,7 @@ func (s *Service) jobs() []lifecycle.Job {
 		)},
 		{
 			Name: "expired-events", Interval: s.cfg.ExpiryInterval,
-			Step: lifecycle.Paced(lifecycle.UntilEmpty(expiryPage, s.sweep("expired events", 0, s.expireEvents))),
+			Step: lifecycle.Paced(lifecycle.UntilEmpty(events.ErasePage, s.sweep("expired events", 0, s.expireEvents))),
 		},
 		{
 			Name: "reminders", Interval: time.Second,
@@ -107,7 +108,7 @@ func (s *Service) jobs() []lifecycle.Job {
 			lifecycle.WhileFull(channelPage, s.huddles.Sweep),
 			lifecycle.WhileFull(channelPage, s.prune("deadlines of idle channels", 0, s.channels.ArchiveIdle)),
 			lifecycle.WhileFull(channelPage, s.channels.SignSnapshots),
-			lifecycle.Paced(lifecycle.UntilEmpty(channelPage,
+			lifecycle.Paced(lifecycle.UntilEmpty(events.ErasePage,
 				s.sweep("rows of deleted channels", deletedChannelGrace, s.channels.SweepDeleted))),
 		)},
 		{Name: "expired-rows", Interval: time.Minute, Step: lifecycle.Sequence(

@@ -236,7 +236,7 @@ func TestVanish_FinishesInBackground(t *testing.T) {
 	require.Equal(t, 1, h.count(`
 SELECT count(*) FROM commitlog.purges WHERE consumer = 'search' AND community_id = $1 AND pubkey = $2 AND until = $3`,
 		community, alice[:], at))
-	require.LessOrEqual(t, h.count(`SELECT count(*) FROM ingest.events`), 520-events.VanishPage+1)
+	require.LessOrEqual(t, h.count(`SELECT count(*) FROM ingest.events`), 520-events.ErasePage+1)
 	jobtest.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.events`) == 1 }, waitTimeout,
 		10*time.Millisecond)
 	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "event is covered by a request to vanish",

@@ -35,7 +35,6 @@ var matrixExemptions = map[string][]string{
 		"POST /api/turn-approvals", "GET /api/turn-approvals/{id}", "POST /api/turn-approvals/push",
 		"POST /api/turns/{turn}/release", "POST /api/turns/{turn}/remote",
 	},
-	"it erases the caller, which TestPersonalData checks": {"DELETE /api/account"},
 	"it is public": {
 		"GET /sw.js", "GET /manifest.webmanifest",
 		"GET /{$}", "GET /assets/{file...}", "GET /info", "GET /.well-known/nostr.json", "GET /invite/{code}",

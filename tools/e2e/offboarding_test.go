@@ -108,6 +108,12 @@ func TestOffboarding(t *testing.T) {
 		"previews only what the caller may read":    testOffboardingPreview,
 		"needs a higher role":                       testOffboardingRoles,
 		"keeps bans and deactivations apart":        testRefusalsAreIndependent,
+		"keeps the expiry of a temporary ban":       testDeactivationKeepsExpiry,
+		"lets no short ban lift a deactivation":     testShortBanDuringDeactivation,
+		"lifts no ban for its reason":               testCopiedReason,
+		"leaves the operator's ban to the operator": testOperatorsBan,
+		"locks an owner out through SCIM":           testDeactivatedOwner,
+		"finds her by name in a large community":    testFindsBannedByName,
 		"returns an admin through her groups":       testReactivatedAdmin,
 		"revokes what an earlier version left":      testEarlierRefusals,
 		"keeps what an earlier deactivation spared": testEarlierDeactivatedOwner,
@@ -223,8 +229,8 @@ func testOffboardingRoles(t *testing.T, l *leaver) {
 	require.NoError(t, errOf(api.PutCommunityMember.Call(t.Context(), l.cluster.Operator(t), owner)))
 	l.offboardAsOperator()
 	require.Error(t, errOf(l.co.trySession("lea")))
-	l.unban()
-	require.Equal(t, "member", l.co.mustLink(l.key, "lea").Role, "any admin can lift a ban")
+	require.NoError(t, l.co.reinstate("lea"))
+	require.Equal(t, "member", l.co.mustLink(l.key, "lea").Role)
 }
 
 func testRefusalsAreIndependent(t *testing.T, l *leaver) {

@@ -52,6 +52,9 @@ func TestPersonalData(t *testing.T) {
 		"continues after a crash":          continuesErasureAfterCrash,
 		"deletes one's own account":        deletesOwnAccount,
 		"guards the deletion of accounts":  guardsAccountDeletion,
+		"keeps replaced keys from a thief": guardsReplacedKeys,
+		"bans no throwaway key":            bansNoThrowawayKey,
+		"postpones a purge under a hold":   postponesPurgeUnderHold,
 		"exports more than a page at once": exportsManyPages,
 	} {
 		t.Run(name, func(t *testing.T) { run(newCompany(t, c)) })
@@ -284,10 +287,56 @@ func deletesOwnAccount(co *company) {
 	}
 	_, err := co.trySession("bob")
 	require.ErrorContains(co, err, "banned")
+	require.Error(co, co.enter(co.key("ada")))
 
-	_, err = co.as(co.owner).Publish(co.Context(), sdk.Unban(co.key("ada").PubKey(), ""))
+	_, err = co.as(co.owner).Publish(co.Context(), sdk.Unban(bob.PubKey(), ""))
 	require.NoError(co, err)
-	require.Error(co, co.enter(co.key("ada")), "lifting the ban must not make an erased key a member again")
+	require.Zero(co, co.count(`SELECT FROM ingest.community_members WHERE community_id = @community AND role = 'member'`),
+		"lifting the ban must not make an erased key a member again")
+}
+
+func guardsReplacedKeys(co *company) {
+	co.c.PutMember(co, co.host, user(co.T, "ada"))
+	ownKey := co.key("ada's next")
+	co.replaceKey(co.key("ada").PubKey(), ownKey)
+	co.replaceKey(co.session("bob", "").PubKey(), nil)
+	exportedKey := co.signIn("bob")
+	bob := co.session("bob", "")
+	for _, stolen := range []*nostr.SecretKey{ownKey, exportedKey} {
+		var session api.Token
+		require.NoError(co, co.call(stolen, http.MethodPost, "/api/session", api.SessionRequest{Name: "thief"}, &session))
+		for _, thief := range []*sdk.Client{co.as(stolen), co.with(stolen.PubKey(), session.Secret)} {
+			require.ErrorContains(co, errOf(api.DeleteAccount.Call(co.Context(), thief, api.Empty{})), "earlier keys")
+		}
+	}
+	require.NoError(co, errOf(api.DeleteAccount.Call(co.Context(), bob, api.Empty{})), "the provider vouches for Bob")
+}
+
+func bansNoThrowawayKey(co *company) {
+	co.c.SetAccess(co, co.host, api.AccessOpen)
+	visitor := co.as(co.key("visitor"))
+	_, err := visitor.Publish(co.Context(), note("secret"))
+	require.NoError(co, err)
+	require.NoError(co, errOf(api.DeleteAccount.Call(co.Context(), visitor, api.Empty{})))
+	co.awaitErasure(visitor.PubKey())
+	require.Zero(co, co.count(`SELECT FROM ingest.banned_pubkeys WHERE community_id = @community
+		UNION ALL SELECT FROM ingest.moderation_actions WHERE community_id = @community`))
+}
+
+// Media would fail such a purge, and log the failure, for as long as the hold lasts.
+func postponesPurgeUnderHold(co *company) {
+	const offered = `SELECT FROM commitlog.read('media', 0, '{}', NULL, false, true)
+		WHERE type = 'purge' AND community = @community`
+	co.c.Set(co, co.host, api.Settings{LegalHold: new(true)})
+	co.c.Kill(co, "media-1")
+	co.count(`INSERT INTO commitlog.purges (consumer, community_id, pubkey, until, last_seq)
+		VALUES ('media', @community, sha256('bob'), 0, 0)`)
+	underHold := co.count(offered)
+	co.c.Set(co, co.host, api.Settings{LegalHold: new(false)})
+	afterHold := co.count(offered)
+	co.c.Restart(co, "media-1")
+	require.Zero(co, underHold)
+	require.EqualValues(co, 1, afterHold)
 }
 
 func guardsAccountDeletion(co *company) {

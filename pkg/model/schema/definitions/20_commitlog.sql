@@ -316,6 +316,9 @@ BEGIN
                     AND c.community_id = p.community_id AND c.consumer = me.name AND c.seq < p.last_seq OFFSET 0)
                 AND NOT EXISTS (SELECT FROM commitlog.audit_records r
                     WHERE me.wants_audit AND p.pubkey IS NULL AND r.community_id = p.community_id OFFSET 0)
+                -- A legal hold keeps a user's files, so media could only fail until the hold is off.
+                AND NOT EXISTS (SELECT FROM ingest.communities c WHERE me.name = 'media' AND p.pubkey IS NOT NULL
+                    AND c.id = p.community_id AND c.legal_hold AND c.deleting_at IS NULL OFFSET 0)
             ORDER BY p.available_at LIMIT 100)
     LOOP
         RETURN NEXT;

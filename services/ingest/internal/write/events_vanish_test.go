@@ -119,7 +119,7 @@ func TestVanish_ErasesNewestFirst(t *testing.T) {
 	f := storetest.New(t)
 	oldest := f.ValidatedEvent("alice", nostrtest.CreatedAt(nostrtest.Epoch-1))
 	batch := []*policy.ValidatedEvent{oldest}
-	for _, ev := range nostrtest.Filler(t, "alice", events.VanishPage, nostrtest.CreatedAt(nostrtest.Epoch)) {
+	for _, ev := range nostrtest.Filler(t, "alice", events.ErasePage, nostrtest.CreatedAt(nostrtest.Epoch)) {
 		batch = append(batch, f.ValidatedEvent("alice", nostrtest.Content(ev.Content)))
 	}
 	f.Commit(batch...)
@@ -130,7 +130,7 @@ func TestVanish_ErasesNewestFirst(t *testing.T) {
 
 func TestSweepVanished_ErasesRemainder(t *testing.T) {
 	f := storetest.New(t)
-	const n = events.VanishPage + 20
+	const n = events.ErasePage + 20
 	batch := make([]*policy.ValidatedEvent, 0, 2*n)
 	for _, ev := range nostrtest.Filler(t, "alice", n, nostrtest.CreatedAt(nostrtest.Epoch)) {
 		batch = append(batch, f.ValidatedEvent("alice", nostrtest.Content(ev.Content)),
@@ -143,21 +143,30 @@ func TestSweepVanished_ErasesRemainder(t *testing.T) {
 	result, err := f.Events.Commit(t.Context(), []*policy.ValidatedEvent{request})
 	require.NoError(t, err)
 	require.True(t, result.CleanupPending)
-	require.Equal(t, 2+40, f.Count(`SELECT count(*) FROM ingest.events`))
+	require.Equal(t, 2+2*n-events.ErasePage, f.Count(`SELECT count(*) FROM ingest.events`))
 
-	total := 0
-	for {
-		removed, err := f.Events.SweepVanished(t.Context(), 10)
-		require.NoError(t, err)
-		if total += removed; removed == 0 {
-			break
-		}
-	}
-	require.Equal(t, 40, total)
+	sweepAll(f)
 	f.RequireStored(bobs, request)
+}
 
-	result, err = f.Events.Commit(t.Context(),
-		[]*policy.ValidatedEvent{f.ValidatedEvent("alice", vanish(nostrtest.Epoch+1)...)})
-	require.NoError(t, err)
-	require.False(t, result.CleanupPending)
+// A replica of 0.5.0 records a later request like this, without regard to the sweep's cursor.
+func TestSweepVanished_StartsAgainAfterALaterRequest(t *testing.T) {
+	f := storetest.New(t)
+	request := f.ValidatedEvent("alice", vanish(nostrtest.Epoch)...)
+	f.MustAccept(request)
+	f.MustAccept(f.ValidatedEvent("alice", nostrtest.CreatedAt(nostrtest.Epoch+1)))
+	sweepAll(f)
+	require.Equal(t, 2, f.Count(`SELECT count(*) FROM ingest.events`))
+
+	f.Exec(`UPDATE ingest.vanished SET until = until + 1 WHERE community_id = $1`)
+	sweepAll(f)
+	f.RequireStored(request)
+}
+
+func sweepAll(f *storetest.Fixture) {
+	for advanced := 1; advanced > 0; {
+		var err error
+		advanced, err = f.Events.SweepVanished(f.T.Context(), 10)
+		require.NoError(f.T, err)
+	}
 }

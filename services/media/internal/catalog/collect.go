@@ -96,8 +96,8 @@ func (c *Catalog) Collect(ctx context.Context) (int, error) {
 }
 
 // Purge implements commitlog.Consumer.Purge. It queues the objects for Collect. A user's purge
-// fails while the community is under a legal hold that began after the request, so the consumer
-// retries it until the hold is turned off.
+// fails if a legal hold has begun since the consumer found the purge. The consumer does not find the
+// purge again until the hold is turned off.
 func (c *Catalog) Purge(ctx context.Context, p commitlog.Purge) (done bool, err error) {
 	purge := sqlPurgeCommunity(p.Community, batchSize)
 	if p.PubKey != nil {

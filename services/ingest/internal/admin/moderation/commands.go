@@ -30,6 +30,8 @@ type Sanction struct {
 	// Until is the expiration in Unix seconds. It is 0 for a permanent ban and when lifting a
 	// sanction.
 	Until int64
+
+	by Authority
 }
 
 var (
@@ -139,7 +141,7 @@ func executeUnban(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict,
 	if v, err := authorize(ctx, tx, s.Target); err != nil || !v.Accepted() {
 		return v, err
 	}
-	if v, err := unban(ctx, tx, s.Target); err != nil || !v.Accepted() {
+	if v, err := unban(ctx, tx, s.Target, ByModerator); err != nil || !v.Accepted() {
 		return v, err
 	}
 	return policy.Verdict{}, s.log(ctx, tx, modlog.Unban)

@@ -62,7 +62,7 @@ func Import(ctx context.Context, tx *txn.Tx, s Imported) error {
 		tx.Audit(audit.UserTimedOut, object)
 		return timeOut(ctx, tx, &s.Sanction)
 	case s.Lifted:
-		v, err := unban(ctx, tx, s.Target)
+		v, err := unban(ctx, tx, s.Target, ByModerator)
 		if v.Accepted() {
 			tx.Audit(audit.UserUnbanned, object)
 		}

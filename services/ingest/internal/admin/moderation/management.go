@@ -183,7 +183,7 @@ func UnbanPubKey(pubkey nostr.PubKey) Change {
 			if err != nil {
 				return err
 			}
-			return asError(unban(ctx, tx.Tx, target))
+			return asError(unban(ctx, tx.Tx, target, ByModerator))
 		},
 	}
 }
@@ -195,7 +195,7 @@ func AllowPubKey(pubkey nostr.PubKey) Change {
 		entry:  modlog.Entry{Action: modlog.Allow, PubKey: pubkey[:]},
 		action: audit.UserAllowed, object: audit.User(pubkey),
 		apply: func(ctx context.Context, tx *changeTx) error {
-			if err := asError(unban(ctx, tx.Tx, pubkey)); err != nil {
+			if err := asError(unban(ctx, tx.Tx, pubkey, ByModerator)); err != nil {
 				return err
 			}
 			role, err := tx.Role(ctx, pubkey)

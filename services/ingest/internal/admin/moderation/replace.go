@@ -16,6 +16,8 @@ import (
 // sqlSanctions returns a Sanctions.
 var sqlSanctions = stmt.Query2[tenant.ID, nostr.PubKey, Sanctions](`
 SELECT b.pubkey IS NOT NULL AND coalesce(b.expires_at > now(), true) AS banned, coalesce(b.reason, '') AS reason,
+    coalesce(extract(epoch FROM coalesce(b.expires_at, b.postponed_expiry))::bigint, 0) AS until,
+    b.by_operator IS TRUE AS by_operator,
     EXISTS (SELECT FROM ingest.timeouts t WHERE t.community_id = $1 AND t.pubkey = $2
         AND t.expires_at > now()) AS timed_out,
     ARRAY(SELECT q.id FROM jsonb_to_recordset(b.former_channels) AS q (id bigint)) AS former_channels
@@ -33,12 +35,15 @@ WITH ban AS (
     SELECT $1, $3, reason, decided_by, decided_at, expires_at FROM timeout
     ON CONFLICT (community_id, pubkey) DO UPDATE SET expires_at = greatest(t.expires_at, excluded.expires_at)
 )
-INSERT INTO ingest.banned_pubkeys
-    (community_id, pubkey, reason, decided_by, decided_at, expires_at, former_role, former_channels, former_groups)
-SELECT $1, $3, reason, decided_by, decided_at, expires_at, former_role, former_channels, former_groups FROM ban
+INSERT INTO ingest.banned_pubkeys AS b (community_id, pubkey, reason, decided_by, decided_at, expires_at,
+    postponed_expiry, by_operator, former_role, former_channels, former_groups)
+SELECT $1, $3, reason, decided_by, decided_at, expires_at,
+    postponed_expiry, by_operator, former_role, former_channels, former_groups FROM ban
 ON CONFLICT (community_id, pubkey) DO UPDATE SET reason = excluded.reason, expires_at = excluded.expires_at,
+    postponed_expiry = excluded.postponed_expiry, by_operator = excluded.by_operator,
     former_role = excluded.former_role, former_channels = excluded.former_channels,
-    former_groups = excluded.former_groups`)
+    former_groups = excluded.former_groups
+WHERE NOT b.by_operator`)
 
 var sqlDisown = stmt.Exec3[tenant.ID, nostr.PubKey, string](`
 WITH agent AS (DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $2 RETURNING owner)
@@ -53,6 +58,10 @@ type Sanctions struct {
 	Banned, TimedOut bool
 	// Reason is the reason for the ban.
 	Reason string
+	// Until is when the ban expires or, during a deactivation, would expire, in Unix seconds. 0 means never.
+	Until int64
+	// ByOperator is true if only the operator can lift the ban.
+	ByOperator bool
 	// FormerChannels holds the database keys of the channels that the end of the ban restores.
 	FormerChannels []int64
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
-	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -31,15 +30,22 @@ type banPubKeyArgs struct {
 	Reason    string
 	Actor     nostr.PubKey
 	Until     int64
+
+	Deactivated, ByOperator bool
 }
 
-// sqlBanPubKey replaces an existing ban.
+// sqlBanPubKey replaces an existing ban, but only the operator replaces the operator's. The ban of a deactivated
+// person does not expire before the reactivation. A moderator could otherwise lift either with a short ban.
 var sqlBanPubKey = stmt.Exec[banPubKeyArgs](`
-INSERT INTO ingest.banned_pubkeys (community_id, pubkey, reason, decided_by, expires_at)
-VALUES (@community, @target, @reason, @actor, to_timestamp(nullif(@until::bigint, 0)))
+INSERT INTO ingest.banned_pubkeys AS b
+    (community_id, pubkey, reason, decided_by, by_operator, expires_at, postponed_expiry)
+VALUES (@community, @target, @reason, @actor, @by_operator,
+    CASE WHEN NOT @deactivated THEN to_timestamp(nullif(@until::bigint, 0)) END,
+    CASE WHEN @deactivated THEN to_timestamp(nullif(@until::bigint, 0)) END)
 ON CONFLICT (community_id, pubkey) DO UPDATE
 SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = excluded.decided_at,
-    expires_at = excluded.expires_at`)
+    by_operator = excluded.by_operator, expires_at = excluded.expires_at, postponed_expiry = excluded.postponed_expiry
+WHERE excluded.by_operator OR NOT b.by_operator`)
 
 var sqlUnbanPubKey = stmt.Query2[tenant.ID, nostr.PubKey, liftedBan](`
 DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2
@@ -96,6 +102,9 @@ var (
 	// Deactivated rejects lifting the ban of a person whom the provider has deactivated.
 	Deactivated = policy.Restricted("this person's company account is deactivated; reactivate it at the provider, " +
 		"or ask the relay's operator to run: apiary community reinstate")
+	// OperatorsBan rejects a moderator who lifts a ban that the operator has imposed.
+	OperatorsBan = policy.Restricted("the relay's operator has offboarded this person, and can let them return " +
+		"with: apiary community reinstate")
 	// RelayProtected rejects a ban or timeout of the relay's key, which would silence every workflow and
 	// incoming webhook in the community.
 	RelayProtected = policy.Restricted(
@@ -155,8 +164,13 @@ func ban(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	if err != nil {
 		return err
 	}
+	deactivated, err := sqlIsDeactivated(tx.Community, s.Target).One(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("read account: %w", err)
+	}
 	args := banPubKeyArgs{
 		Community: tx.Community, Target: s.Target, Reason: s.Reason, Actor: tx.Actor, Until: s.Until,
+		Deactivated: deactivated || s.by == ByProvider, ByOperator: s.by == ByOperator,
 	}
 	if _, err := sqlBanPubKey(args).Exec(ctx, tx.Conn); err != nil {
 		return fmt.Errorf("store ban: %w", err)
@@ -168,8 +182,8 @@ func ban(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	return tx.BumpACL(ctx, s.Target)
 }
 
-// unban lifts a ban, unless the provider has deactivated the key's account.
-func unban(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) (policy.Verdict, error) {
+// unban lifts a ban, unless the provider has deactivated the key's account. Only the operator lifts the operator's ban.
+func unban(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, by Authority) (policy.Verdict, error) {
 	sanctions, err := SanctionsOf(ctx, tx.Reader, pubkey)
 	if err != nil {
 		return policy.Verdict{}, err
@@ -178,46 +192,15 @@ func unban(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) (policy.Verdict
 		if deactivated, err := sqlIsDeactivated(tx.Community, pubkey).One(ctx, tx.Conn); err != nil || deactivated {
 			return Deactivated, err
 		}
+		if sanctions.ByOperator && by != ByOperator {
+			return OperatorsBan, nil
+		}
 		// The ban has missed what other services stored while it committed. Version 0.5.0 revoked less, too.
 		if err := membership.RevokeDelegations(ctx, tx, pubkey); err != nil {
 			return policy.Verdict{}, err
 		}
 	}
 	return policy.Verdict{}, liftBans(ctx, tx, sqlUnbanPubKey(tx.Community, pubkey))
-}
-
-// Authorize returns a *txn.RejectedError unless tx.Actor may ban target.
-func Authorize(ctx context.Context, tx *txn.Tx, target nostr.PubKey) error {
-	return asError(authorizeWithAgents(ctx, tx, target))
-}
-
-// Ban bans a key permanently, and revokes the agents in tx.Effects.RevokedAgents. It authorizes nobody, but
-// returns a *txn.RejectedError for the relay's key.
-func Ban(ctx context.Context, tx *txn.Tx, key nostr.PubKey, reason string) error {
-	if tx.Key != nil && key == tx.Key.PubKey() {
-		return &txn.RejectedError{Verdict: RelayProtected}
-	}
-	s := &Sanction{Target: key, Reason: reason}
-	if err := suspend(ctx, tx, s); err != nil {
-		return err
-	}
-	if err := revokeAgents(ctx, tx); err != nil {
-		return err
-	}
-	return s.log(ctx, tx, modlog.Ban)
-}
-
-// Unban lifts the key's own ban and restores its memberships, and reports whether it had one. It authorizes
-// nobody, but returns a *txn.RejectedError if the key's account is deactivated.
-func Unban(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (bool, error) {
-	sanctions, err := SanctionsOf(ctx, tx.Reader, key)
-	if err != nil || !sanctions.Banned {
-		return false, err
-	}
-	if err := asError(unban(ctx, tx, key)); err != nil {
-		return false, err
-	}
-	return true, modlog.Append(ctx, tx, modlog.Entry{Action: modlog.Unban, PubKey: key[:]})
 }
 
 // timeOut denies the target write access.

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
@@ -16,15 +17,16 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
-// deactivatedReason marks a ban that only a deactivation has caused, and that a reactivation therefore lifts.
+// deactivatedReason is what moderators see in the list of bans.
 const deactivatedReason = "deactivated by the identity provider"
 
 // Offboard bans a person permanently, revokes all that package delegation lists, and ends their company
-// sign-in. A replaced key stands for the person's current key. reason is for the list of bans.
+// sign-in. A replaced key stands for the person's current key. reason is for the list of bans, and
+// by decides who can lift the ban.
 //
 // Offboard authorizes nobody, so it also offboards owners. It is idempotent. For the relay's own key, it returns a
 // *txn.RejectedError.
-func Offboard(ctx context.Context, tx *txn.Tx, key nostr.PubKey, reason string) error {
+func Offboard(ctx context.Context, tx *txn.Tx, key nostr.PubKey, reason string, by moderation.Authority) error {
 	key, err := tx.CurrentKey(ctx, key)
 	if err != nil {
 		return err
@@ -47,11 +49,40 @@ func Offboard(ctx context.Context, tx *txn.Tx, key nostr.PubKey, reason string) 
 		return err
 	}
 	tx.Audit(audit.UserOffboarded, audit.User(key).With("role", string(role)))
-	return moderation.Ban(ctx, tx, key, reason)
+	return moderation.Ban(ctx, tx, key, reason, by)
+}
+
+// Leave is like Offboard for tx.Actor, who must not be an owner. It bans the key only if the key has a company
+// account, whose next sign-in would make it a member again. Anyone can make other keys, and their bans would
+// crowd the moderators' list.
+func Leave(ctx context.Context, tx *txn.Tx, reason string) error {
+	key := tx.Actor
+	switch _, err := account.ByKey(ctx, tx.Reader, key); {
+	case err == nil:
+		return Offboard(ctx, tx, key, reason, moderation.ByModerator)
+	case !errors.Is(err, account.ErrNotFound):
+		return err
+	}
+	role, err := tx.Role(ctx, key)
+	if err != nil {
+		return err
+	}
+	if err := delegation.RevokeAgents(ctx, tx, key); err != nil {
+		return err
+	}
+	tx.Audit(audit.UserOffboarded, audit.User(key).With("role", string(role)))
+	tx.Revoke(key)
+	if err := membership.Remove(ctx, tx, key); err != nil {
+		return err
+	}
+	return membership.RevokeDelegations(ctx, tx, key)
 }
 
 // FollowAccount offboards a person whose account has been deactivated, and lets a reactivated person return. A
 // reactivation lifts no ban but the one that the deactivation imposed. Pass it to account.Store.OnActivation.
+//
+// Any owner can make a SCIM token, and only the operator may offboard an owner. So a deactivated owner keeps their
+// role, channels and agents. The deactivation has ended their lease, which denies access to them and their agents.
 func FollowAccount(ctx context.Context, tx *txn.Tx, p account.Person) error {
 	current, err := tx.CurrentKey(ctx, p.PubKey)
 	if err != nil || current != p.PubKey { // the account was a thief's, and was unlinked from the person's new key
@@ -65,23 +96,21 @@ func FollowAccount(ctx context.Context, tx *txn.Tx, p account.Person) error {
 	if err != nil {
 		return err
 	}
-	// Version 0.5.0 left a deactivated owner their role and channels. Their return must not destroy those.
-	if p.Active && !sanctions.Banned && role != "" {
+	if !sanctions.Banned && (role == access.RoleOwner || p.Active && role != "") {
 		return membership.RevokeDelegations(ctx, tx, p.PubKey)
 	}
-	reason := deactivatedReason
-	if sanctions.Banned {
-		reason = sanctions.Reason
-	}
-	if !p.Active || !sanctions.Banned { // version 0.5.0 deactivated people without offboarding them
-		if err := Offboard(ctx, tx, p.PubKey, reason); err != nil {
+	// Version 0.5.0 deactivated people without offboarding them.
+	if role != access.RoleOwner && (!p.Active || !sanctions.Banned) {
+		if err := Offboard(ctx, tx, p.PubKey, deactivatedReason, moderation.ByProvider); err != nil {
 			return err
 		}
 	}
-	if !p.Active || reason != deactivatedReason {
+	if !p.Active {
 		return nil
 	}
-	tx.Audit(audit.UserUnbanned, audit.User(p.PubKey).With("cause", "reactivation"))
-	_, err = moderation.Unban(ctx, tx, p.PubKey)
+	lifted, err := moderation.Reactivate(ctx, tx, p.PubKey)
+	if lifted {
+		tx.Audit(audit.UserUnbanned, audit.User(p.PubKey).With("cause", "reactivation"))
+	}
 	return err
 }

@@ -34,7 +34,7 @@ func (s *Server) reinstate(ctx context.Context, tx *txn.Tx, name string) (out ap
 	if !p.PubKey.IsZero() && !out.KeyDetached {
 		out.PubKey = p.PubKey
 		object = audit.User(p.PubKey).With("person", p.ID)
-		if out.Unbanned, err = moderation.Unban(ctx, tx, p.PubKey); err != nil {
+		if out.Unbanned, err = moderation.Reinstate(ctx, tx, p.PubKey); err != nil {
 			return out, err
 		}
 	}

@@ -52,7 +52,7 @@ func (s *Server) offboard(
 				return err
 			}
 		}
-		out, err = offboardAll(ctx, tx, in)
+		out, err = offboardAll(ctx, tx, in, moderation.ByModerator)
 		return err
 	})
 	return out, ignoreDryRun(err)
@@ -78,14 +78,16 @@ func (s *Server) offboardMember(
 	ctx context.Context, c httpapi.Caller, in api.OffboardMemberRequest,
 ) (out api.Offboarding, err error) {
 	err = s.operate(ctx, c, in.CommunityRef, func(tx *txn.Tx) (err error) {
-		out, err = offboardAll(ctx, tx, in.OffboardRequest)
+		out, err = offboardAll(ctx, tx, in.OffboardRequest, moderation.ByOperator)
 		return err
 	})
 	return out, ignoreDryRun(err)
 }
 
 // offboardAll returns errDryRun together with the result of a dry run.
-func offboardAll(ctx context.Context, tx *txn.Tx, in api.OffboardRequest) (out api.Offboarding, err error) {
+func offboardAll(
+	ctx context.Context, tx *txn.Tx, in api.OffboardRequest, by moderation.Authority,
+) (out api.Offboarding, err error) {
 	var people []nostr.PubKey
 	for _, key := range in.PubKeys {
 		current, err := tx.CurrentKey(ctx, key)
@@ -100,7 +102,7 @@ func offboardAll(ctx context.Context, tx *txn.Tx, in api.OffboardRequest) (out a
 		return out, err
 	}
 	for _, key := range people {
-		if err := Offboard(ctx, tx, key, in.Reason); err != nil {
+		if err := Offboard(ctx, tx, key, in.Reason, by); err != nil {
 			return out, err
 		}
 	}

@@ -16,14 +16,17 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 )
 
 const (
-	// scanPage is the number of log positions that one query examines.
-	scanPage = 2000
-	// scanKeys is the maximum number of keys that share a pass over the log.
-	scanKeys = 10_000
+	// scanPage is the number of events that one query examines.
+	scanPage = 500
+	// scanKeys is the maximum number of keys that share a pass. A query can read scanPage tags for each.
+	scanKeys = 200
+	// outputPage is the number of turns whose output one statement deletes.
+	outputPage = 500
 )
 
 // personFields lists the relay-signed records that can repeat a person's words. The value is the field of the
@@ -43,19 +46,21 @@ var scannedKinds = append(slices.Collect(maps.Keys(personFields)), nostr.KindVan
 // searched as text, because commitlog.Pack changes only runs of 64 hex digits.
 const isAssistantMessage = `(e.kind = 9 AND position('` + kind.AssistantTag + `'::bytea IN e.body) > 0)`
 
-// scan is a pass over a community's log for the copies of some keys.
+// scan is a pass over the events of a community that can be copies for some keys. It continues after Ord.
 type scan struct {
 	Community tenant.ID
-	Seq       int64
+	Ord       int64
 	Keys      [][]byte
+	// OutputBefore, if set, makes the pass also delete the output of the turns that began up to that time.
+	OutputBefore *time.Time
 }
 
 // sqlScans returns the most advanced pass of up to $1 communities. The keys that are erased during a pass share the
-// next one, so any number of erasures delays another by one pass at most.
+// next one, so up to $2 erasures delay another by one pass at most.
 var sqlScans = stmt.Query2[int, int, scan](`
-SELECT community_id AS community, seq, (array_agg(pubkey))[:$2] AS keys FROM (
-    SELECT *, max(seq) OVER (PARTITION BY community_id) AS furthest FROM ingest.erasures) AS e
-WHERE seq = furthest GROUP BY community_id, seq LIMIT $1`, stmt.Scans("erasures"))
+SELECT community_id AS community, ord, (array_agg(pubkey))[:$2] AS keys, max(output_before) AS output_before FROM (
+    SELECT *, max(ord) OVER (PARTITION BY community_id) AS furthest FROM ingest.erasures) AS e
+WHERE ord = furthest GROUP BY community_id, ord LIMIT $1`, stmt.Scans("erasures"))
 
 type candidatesArgs struct {
 	scan
@@ -64,19 +69,29 @@ type candidatesArgs struct {
 }
 
 type candidate struct {
-	Seq int64
+	Ord, Seq int64
 	// Body is nil if the event cannot be a copy.
 	Body commitlog.JSON
 }
 
+// sqlCandidates returns the events of @kinds, and those that name one of @keys in a p tag, as the relay's message
+// for an assistant does. A page never separates events with the same ord.
 var sqlCandidates = stmt.Query[candidatesArgs, candidate](`
-SELECT e.seq, CASE WHEN e.kind = ANY (@kinds::integer[]) OR `+isAssistantMessage+` THEN e.body END AS body
-FROM ingest.events e WHERE e.community_id = @community AND e.seq > @seq ORDER BY e.seq LIMIT @limit`,
-	stmt.Uses("events_pkey"))
-
-var sqlEventsAt = stmt.Query2[tenant.ID, []int64, events.Row](`
-SELECT $1::bigint AS community_id, e.body FROM unnest($2::bigint[]) AS q (seq)
-CROSS JOIN ingest.events_by_seq($1, q.seq) AS e`)
+SELECT q.ord, q.seq, CASE WHEN e.kind = ANY (@kinds::integer[]) OR `+isAssistantMessage+` THEN e.body END AS body
+FROM (
+    SELECT record.* FROM unnest(@kinds::integer[]) AS k (kind) CROSS JOIN LATERAL (
+        SELECT ord, seq FROM ingest.events WHERE community_id = @community AND kind = k.kind AND ord > @ord
+        ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES) AS record
+    UNION ALL
+    SELECT mention.* FROM unnest(@keys::bytea[]) AS k (pubkey) CROSS JOIN LATERAL (
+        SELECT ord, seq FROM ingest.event_tags
+        WHERE key = ingest.index_key(@community, 'p', ingest.tag_key(k.pubkey)) AND community_id = @community
+            AND ord > @ord
+        ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES) AS mention
+    ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES
+) AS q
+LEFT JOIN ingest.events_by_seq(@community, q.seq) AS e ON true ORDER BY q.ord`,
+	stmt.Uses("events_kind", "event_tags_key"))
 
 type advanceArgs struct {
 	scan
@@ -84,16 +99,19 @@ type advanceArgs struct {
 }
 
 // whereScan matches no row if another replica has advanced the pass.
-const whereScan = ` WHERE community_id = @community AND pubkey = ANY (@keys::bytea[]) AND seq = @seq`
+const whereScan = ` WHERE community_id = @community AND pubkey = ANY (@keys::bytea[]) AND ord = @ord`
 
-var sqlAdvance = stmt.Exec[advanceArgs](`UPDATE ingest.erasures SET seq = @next`+whereScan,
+var sqlAdvance = stmt.Exec[advanceArgs](`UPDATE ingest.erasures SET ord = @next`+whereScan,
 	stmt.ScansCommunity("erasures"))
 
-var sqlFinish = stmt.Exec[scan](`DELETE FROM ingest.erasures`+whereScan, stmt.ScansCommunity("erasures"))
+// sqlFinish keeps a key whose erasure has been repeated since the pass was read.
+var sqlFinish = stmt.Exec[scan](`
+DELETE FROM ingest.erasures`+whereScan+` AND (output_before IS NULL OR output_before <= @output_before)`,
+	stmt.ScansCommunity("erasures"), stmt.WallClock("the time is that of the request"))
 
-// SweepCopies searches one page of the log in each of up to limit communities, and erases the relay-signed copies
-// of what erased people wrote. No index finds those copies. It pauses after each page, and returns the number of
-// communities, so 0 means that no work remains.
+// SweepCopies searches one page of events in each of up to limit communities, and erases the relay-signed copies
+// of what erased people wrote. It pauses after each page, and returns the number of communities, so 0 means that no
+// work remains.
 func (s *Server) SweepCopies(ctx context.Context, limit int) (int, error) {
 	scans, err := sqlScans(limit, scanKeys).All(ctx, s.DB.Pool)
 	if err != nil {
@@ -115,32 +133,43 @@ func (s *Server) sweepPage(ctx context.Context, pass scan) error {
 	if err != nil {
 		return err
 	}
+	if next == pass.Ord {
+		return s.finish(ctx, pass)
+	}
+	advance := sqlAdvance(advanceArgs{scan: pass, Next: next})
 	if len(copies) > 0 {
-		if _, err := s.DB.EraseSelected(ctx, pass.Community, sqlEventsAt(pass.Community, copies)); err != nil {
-			return err
-		}
+		_, err = s.DB.EraseAt(ctx, pass.Community, copies, advance)
+		return err
 	}
-	progress := sqlAdvance(advanceArgs{scan: pass, Next: next})
-	if next == pass.Seq {
-		progress = sqlFinish(pass)
-	}
-	_, err = progress.Exec(ctx, s.DB.Pool)
+	_, err = advance.Exec(ctx, s.DB.Pool)
 	return err
 }
 
-// findCopies returns the positions of up to events.VanishPage copies, and the last position that it has examined.
+// finish deletes one page of turns' output, or the pass itself if no output remains.
+func (s *Server) finish(ctx context.Context, pass scan) error {
+	if pass.OutputBefore != nil {
+		found, err := agents.DeleteOutput(ctx, s.DB.Pool, pass.Community, *pass.OutputBefore, outputPage)
+		if err != nil || found > 0 {
+			return err
+		}
+	}
+	_, err := sqlFinish(pass).Exec(ctx, s.DB.Pool)
+	return err
+}
+
+// findCopies returns the positions of about events.ErasePage copies at most, and the last ord that it has examined.
 func (s *Server) findCopies(ctx context.Context, pass scan) (copies []int64, next int64, err error) {
 	erased := map[nostr.PubKey]bool{}
 	for _, key := range pass.Keys {
 		erased[nostr.PubKey(key)] = true
 	}
-	next = pass.Seq
+	next = pass.Ord
 	args := candidatesArgs{scan: pass, Kinds: scannedKinds, Limit: scanPage}
 	err = sqlCandidates(args).Each(ctx, s.DB.Pool, func(c candidate) error {
-		if len(copies) == events.VanishPage {
+		if len(copies) >= events.ErasePage && c.Ord != next {
 			return nil
 		}
-		next = c.Seq
+		next = c.Ord
 		if c.Body == nil {
 			return nil
 		}

@@ -1,6 +1,7 @@
 package personaldata
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,8 +14,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/offboarding"
-	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
@@ -30,12 +31,16 @@ const banReason = "erased"
 var sqlUnderHold = stmt.Query1[tenant.ID, bool](`SELECT legal_hold FROM ingest.communities WHERE id = $1`)
 
 // sqlEraseKey deletes what outlasts a request to vanish from key $2, and starts the search for copies. The name
-// would otherwise be shown until the sweep reaches the profile. A tombstone of an address holds its d tag.
-var sqlEraseKey = stmt.Exec2[tenant.ID, nostr.PubKey](`
+// would otherwise be shown until the sweep reaches the profile. A tombstone of an address holds its d tag. If $3
+// is true, the search also deletes the output of the turns that have begun until now.
+var sqlEraseKey = stmt.Exec3[tenant.ID, nostr.PubKey, bool](`
 WITH names AS (DELETE FROM ingest.names WHERE community_id = $1 AND pubkey = $2),
 tombstones AS (DELETE FROM ingest.address_tombstones WHERE community_id = $1 AND pubkey = $2),
 author AS (UPDATE ingest.archived_identities SET email_hash = NULL WHERE community_id = $1 AND pubkey = $2)
-INSERT INTO ingest.erasures (community_id, pubkey) VALUES ($1, $2) ON CONFLICT DO NOTHING`,
+INSERT INTO ingest.erasures AS e (community_id, pubkey, output_before)
+VALUES ($1, $2, CASE WHEN $3 THEN clock_timestamp() END)
+ON CONFLICT (community_id, pubkey) DO UPDATE
+SET ord = excluded.ord, output_before = coalesce(excluded.output_before, e.output_before)`,
 	stmt.Uses("names_pkey"), stmt.ScansCommunity("address_tombstones"))
 
 type describeArgs struct {
@@ -83,6 +88,8 @@ var (
 		"an owner cannot delete their account; ask the relay's operator to transfer the ownership first")
 	errOldSession = fault.New(fault.Restricted, "sign in again to delete your account").
 			WithCode(errcode.RecentSignInRequired)
+	errEarlierKeys = fault.New(fault.Restricted,
+		"your key alone cannot erase what you wrote with earlier keys; ask the relay's operator to erase you")
 )
 
 // describe implements api.GetErasure.
@@ -119,12 +126,17 @@ func (s *Server) erasePerson(ctx context.Context, c httpapi.Caller, in api.Perso
 		return api.Empty{}, err
 	}
 	_, err = s.DB.Modify(ctx, community, c.PubKey, func(tx *txn.Tx) error {
-		if err := s.erase(ctx, tx, in.PubKey); err != nil {
+		if err := refuseUnderHold(ctx, tx.Reader); err != nil {
 			return err
 		}
-		// Any turn may have read the person's messages. A member who deletes their account must not be able to
-		// destroy the records of other people's turns, so that output stays until it expires.
-		return agents.DeleteOutput(ctx, tx)
+		keys, err := keysOf(ctx, tx.Reader, in.PubKey)
+		if err != nil {
+			return err
+		}
+		if err := offboarding.Offboard(ctx, tx, keys[0], banReason, moderation.ByOperator); err != nil {
+			return err
+		}
+		return s.erase(ctx, tx, keys, true) // any turn may have read the person's messages
 	})
 	return api.Empty{}, err
 }
@@ -132,54 +144,68 @@ func (s *Server) erasePerson(ctx context.Context, c httpapi.Caller, in api.Perso
 // deleteAccount implements api.DeleteAccount.
 func (s *Server) deleteAccount(ctx context.Context, c httpapi.Caller, _ api.Empty) (api.Empty, error) {
 	_, err := s.DB.ModifyActive(ctx, c.Community, c.PubKey, func(tx *txn.Tx) error {
-		if err := authorizeDeletion(ctx, tx, c.Session); err != nil {
+		keys, err := keysOf(ctx, tx.Reader, tx.Actor)
+		if err != nil {
 			return err
 		}
-		return s.erase(ctx, tx, tx.Actor)
+		if err := authorizeDeletion(ctx, tx, c.Session, len(keys) > 1); err != nil {
+			return err
+		}
+		if err := offboarding.Leave(ctx, tx, banReason); err != nil {
+			return err
+		}
+		// A member must not be able to destroy the records of other people's turns, so that output stays until it
+		// expires.
+		return s.erase(ctx, tx, keys, false)
 	})
 	return api.Empty{}, err
 }
 
 // authorizeDeletion checks that tx.Actor may delete their account. session is empty for a signed request.
-func authorizeDeletion(ctx context.Context, tx *txn.Tx, session string) error {
+func authorizeDeletion(ctx context.Context, tx *txn.Tx, session string, hasEarlierKeys bool) error {
 	role, err := tx.Role(ctx, tx.Actor)
 	if err != nil {
 		return err
 	}
 	// The gateway has checked this too, but before the lock. A thief whose key has just been replaced must not
 	// erase the person who now has its history.
-	banned, err := tx.IsBanned(ctx, tx.Actor)
-	switch {
+	switch banned, err := tx.IsBanned(ctx, tx.Actor); {
 	case err != nil:
 		return err
 	case banned:
 		return policy.Banned.Fault(nil)
-	case tx.CommunityState().ForbidsVanishing:
-		return errKeepsRecords
 	case role == access.RoleOwner:
 		return errOwner
-	case session == "":
-		return nil
 	}
-	recent, err := credential.IsRecentSignIn(ctx, tx, session)
-	if err == nil && !recent {
-		return errOldSession
+	if err := checkProof(ctx, tx, session, hasEarlierKeys); err != nil {
+		return err
 	}
-	return err
+	if tx.CommunityState().ForbidsVanishing {
+		return errKeepsRecords
+	}
+	return refuseUnderHold(ctx, tx.Reader)
 }
 
-// erase offboards the person who has or had key, and starts to delete their data. It is idempotent.
-func (s *Server) erase(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
-	if err := refuseUnderHold(ctx, tx.Reader); err != nil {
-		return err
+// checkProof checks that the caller has proved enough for what the deletion destroys. A key may erase its own
+// events, as it can with a request to vanish. Only a company sign-in may also erase those of earlier keys.
+func checkProof(ctx context.Context, tx *txn.Tx, session string, hasEarlierKeys bool) error {
+	if session != "" {
+		if recent, err := credential.IsRecentSignIn(ctx, tx, session); err != nil || !recent {
+			return cmp.Or[error](err, errOldSession)
+		}
 	}
-	keys, err := keysOf(ctx, tx.Reader, key)
-	if err != nil {
-		return err
+	if !hasEarlierKeys {
+		return nil
 	}
-	if err := offboarding.Offboard(ctx, tx, keys[0], banReason); err != nil {
-		return err
+	if signedIn, err := account.IsLatestSignIn(ctx, tx.Reader, session); err != nil || !signedIn {
+		return cmp.Or[error](err, errEarlierKeys)
 	}
+	return nil
+}
+
+// erase starts to delete the data of an offboarded person, whose current key is keys[0]. withOutput includes the
+// output of all turns. It is idempotent.
+func (s *Server) erase(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey, withOutput bool) error {
 	// The ban would remember the person's channels, and lifting it would put an erased key back into them.
 	if err := membership.Remove(ctx, tx, keys[0]); err != nil {
 		return err
@@ -191,7 +217,7 @@ func (s *Server) erase(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error 
 		if err := s.DB.Vanish(ctx, tx, key); err != nil {
 			return err
 		}
-		if err := tx.Run(ctx, "erase key", sqlEraseKey(tx.Community, key)); err != nil {
+		if err := tx.Run(ctx, "erase key", sqlEraseKey(tx.Community, key, withOutput)); err != nil {
 			return err
 		}
 		tx.Audit(audit.UserErased, audit.User(key))

@@ -178,7 +178,8 @@ func (s *Server) Preview(ctx context.Context, _ httpapi.Caller, in api.Retention
 	if err != nil {
 		return api.Retention{}, err
 	}
-	found, err := s.survey(ctx, p)
+	// The operator waits for the result, and the survey takes no lock, so it does not pause.
+	found, err := s.survey(ctx, p, true, func(_ context.Context, page func() error) error { return page() })
 	if err != nil {
 		return api.Retention{}, err
 	}

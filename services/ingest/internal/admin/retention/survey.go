@@ -111,14 +111,21 @@ type findings struct {
 	*policy
 
 	events  int64
+	counted bool // the survey has seen all events, so events is their total
 	files   map[blossom.Hash]*file
 	horizon int64 // the events after this seq may have added references to files
 }
 
+// pageRunner calls page, and returns its error or one of its own.
+type pageRunner func(ctx context.Context, page func() error) error
+
 // survey finds what has expired, without changing anything. A file has expired if nothing that
 // remains contains its hash, and it is older than the period of the community or of an expired
 // event that contains its hash.
-func (s *Server) survey(ctx context.Context, p *policy) (*findings, error) {
+//
+// Unless count is set, the survey stops as soon as it has no old file left to decide on. It reads each
+// page inside a call to run.
+func (s *Server) survey(ctx context.Context, p *policy, count bool, run pageRunner) (*findings, error) {
 	f := &findings{policy: p, files: map[blossom.Hash]*file{}}
 	err := s.DB.WithConn(ctx, func(conn *pgx.Conn) error { return f.loadOldFiles(ctx, conn) })
 	if err != nil {
@@ -128,8 +135,12 @@ func (s *Server) survey(ctx context.Context, p *policy) (*findings, error) {
 	if len(f.files) > 0 {
 		e = scanFrom(commitlog.MaxCreatedAt)
 	}
-	for more := true; more; {
-		if more, err = s.scanPage(ctx, p, e, len(f.files) > 0, func() { f.add(e) }); err != nil {
+	for !f.counted && (count || len(f.files) > 0) {
+		if err := run(ctx, func() error {
+			more, err := s.scanPage(ctx, p, e, len(f.files) > 0, func() { f.add(e) })
+			f.counted = !more
+			return err
+		}); err != nil {
 			return nil, err
 		}
 	}

@@ -24,12 +24,12 @@ import (
 )
 
 const (
-	// Lease is how long one replica may sweep a community before another one takes over.
+	// Lease is how long a sweep can stand still before another replica takes over.
 	Lease = time.Hour
+	// renewalInterval is how often a sweep renews its lease.
+	renewalInterval = time.Minute
 	// Interval is the time between two sweeps of a community. sqlFinish repeats it.
 	Interval = 24 * time.Hour
-	// deletePage limits how long the community stays locked.
-	deletePage = 200
 )
 
 // sweepable is true for a row of ingest.communities whose retention is not paused.
@@ -48,6 +48,13 @@ WHERE id = (SELECT id FROM ingest.communities WHERE public.by_deadline(retention
     AND retention_due_at <= (SELECT public.confirmed_now()) AND `+sweepable+`
     ORDER BY retention_due_at LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED)
 RETURNING id, retention_due_at`, stmt.Uses("communities_retention_due"))
+
+var sqlRenew = stmt.Query3[tenant.ID, time.Time, time.Duration, time.Time](`
+UPDATE ingest.communities SET retention_due_at = public.confirmed_now() + $3::interval
+WHERE id = $1 AND retention_due_at = $2 AND ` + sweepable + ` RETURNING retention_due_at`)
+
+// errLeaseLost stops a sweep whose policy has changed or is paused, or that another replica has taken over.
+var errLeaseLost = errors.New("the sweep has lost its lease")
 
 // Both deletions check lease $2 under the community lock, so a policy change applies immediately.
 var sqlExpiredEvents = stmt.Query3[tenant.ID, time.Time, [][]byte, events.Row](`
@@ -86,17 +93,23 @@ type Sweep struct {
 	*Server
 	*findings
 
-	lease   time.Time
-	Deleted Deleted
+	community tenant.ID
+	lease     time.Time
+	renewedAt time.Time
+	Deleted   Deleted
 }
 
 // Sweep applies the policy of one community that is due, and reports whether there was one. The
-// counts are also valid after an error. ctx should end within Lease.
+// counts are also valid after an error.
 func (s *Server) Sweep(ctx context.Context) (_ Deleted, found bool, err error) {
 	w, err := s.Begin(ctx)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return Deleted{}, false, nil
-	} else if err != nil {
+	}
+	if errors.Is(err, errLeaseLost) {
+		return Deleted{}, true, nil
+	}
+	if err != nil {
 		return Deleted{}, false, fmt.Errorf("start retention sweep: %w", err)
 	}
 	if err = w.Run(ctx); err != nil {
@@ -118,17 +131,18 @@ func (s *Server) Lag(ctx context.Context) (lag time.Duration, err error) {
 	return lag, nil
 }
 
-// Begin leases a community that is due, and finds what has expired. It returns pgx.ErrNoRows if none is due.
+// Begin leases a community that is due, and finds the expired files. It returns pgx.ErrNoRows if none is due.
 func (s *Server) Begin(ctx context.Context) (*Sweep, error) {
 	w := &Sweep{Server: s}
 	var row leaseRow
 	if err := sqlLease(Lease).Scan(ctx, s.DB.Pool, &row); err != nil {
 		return nil, err
 	}
+	w.community = row.ID
 	w.lease = row.RetentionDueAt
 	p, err := readPolicy(ctx, s.DB.Pool, row.ID, "")
 	if err == nil {
-		w.findings, err = s.survey(ctx, p)
+		w.findings, err = s.survey(ctx, p, false, w.paced)
 	}
 	return w, err
 }
@@ -136,15 +150,9 @@ func (s *Server) Begin(ctx context.Context) (*Sweep, error) {
 // ExpiredFiles returns the number of files that Begin has found to be expired.
 func (w *Sweep) ExpiredFiles() int { return len(w.files) }
 
-// Run deletes what Begin has found, unless the policy or a file's use has changed since.
+// Run deletes what has expired, unless the policy or a file's use has changed since Begin.
 func (w *Sweep) Run(ctx context.Context) error {
-	// Files go first. After a crash, the next survey needs the events that refer to them.
-	for page := range slices.Chunk(slices.Collect(maps.Keys(w.files)), deletePage) {
-		if err := paced(ctx, func() error { return w.deleteFiles(ctx, page) }); err != nil {
-			return err
-		}
-	}
-	if err := w.deleteEvents(ctx); err != nil {
+	if err := w.deleteExpired(ctx); err != nil && !errors.Is(err, errLeaseLost) {
 		return err
 	}
 	enabled := w.latestCutoff() != never
@@ -157,6 +165,16 @@ func (w *Sweep) Run(ctx context.Context) error {
 		return err
 	})
 	return err
+}
+
+func (w *Sweep) deleteExpired(ctx context.Context) error {
+	// Files go first. After a crash, the next survey needs the events that refer to them.
+	for page := range slices.Chunk(slices.Collect(maps.Keys(w.files)), events.ErasePage) {
+		if err := w.paced(ctx, func() error { return w.deleteFiles(ctx, page) }); err != nil {
+			return err
+		}
+	}
+	return w.deleteEvents(ctx)
 }
 
 // deleteFiles holds the community lock, so that no message can attach a file in the meantime.
@@ -184,29 +202,45 @@ func (w *Sweep) deleteFiles(ctx context.Context, page []blossom.Hash) error {
 	return err
 }
 
-func (w *Sweep) deleteEvents(ctx context.Context) (err error) {
+func (w *Sweep) deleteEvents(ctx context.Context) error {
 	e := scanFrom(w.latestCutoff())
-	for more := w.events > 0; more && err == nil; {
+	for more := !w.counted || w.events > 0; more; {
 		var ids [][]byte
-		more, err = w.scanPage(ctx, w.policy, e, false, func() {
-			if w.expires(e) {
-				ids = append(ids, e.id)
-			}
-		})
-		for i := 0; i < len(ids) && err == nil; i += deletePage {
-			end := min(i+deletePage, len(ids))
-			err = paced(ctx, func() error {
-				n, err := w.DB.EraseSelected(ctx, w.community, sqlExpiredEvents(w.community, w.lease, ids[i:end]))
+		if err := w.paced(ctx, func() (err error) {
+			more, err = w.scanPage(ctx, w.policy, e, false, func() {
+				if w.expires(e) {
+					ids = append(ids, e.id)
+				}
+			})
+			return err
+		}); err != nil {
+			return err
+		}
+		for page := range slices.Chunk(ids, events.ErasePage) {
+			if err := w.paced(ctx, func() error {
+				n, err := w.DB.EraseSelected(ctx, w.community, sqlExpiredEvents(w.community, w.lease, page))
 				w.Deleted.Events += int64(n)
 				return err
-			})
+			}); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }
 
-// paced deletes one page with fn, and then pauses.
-func paced(ctx context.Context, fn func() error) error {
+// paced is a pageRunner that renews the lease, so that a long sweep need not start again, and that pauses after
+// the page. It returns errLeaseLost without calling page if the sweep must stop.
+func (w *Sweep) paced(ctx context.Context, page func() error) error {
+	if time.Since(w.renewedAt) >= renewalInterval {
+		switch err := sqlRenew(w.community, w.lease, Lease).Scan(ctx, w.DB.Pool, &w.lease); {
+		case errors.Is(err, pgx.ErrNoRows):
+			return errLeaseLost
+		case err != nil:
+			return fmt.Errorf("renew lease: %w", err)
+		}
+		w.renewedAt = time.Now()
+	}
 	defer lifecycle.Pace(ctx, time.Now())
-	return fn()
+	return page()
 }

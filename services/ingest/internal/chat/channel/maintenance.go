@@ -75,16 +75,40 @@ var ResetDeadlines = clock.Statement(func(now time.Time) stmt.Command {
 var sqlArchiveChannel = stmt.Exec2[tenant.ID, int64](`
 UPDATE ingest.channels SET archived_at = now() WHERE community_id = $1 AND id = $2`)
 
+// deletedChannel is a channel whose events up to Ord remain to be erased.
+type deletedChannel struct {
+	Community tenant.ID
+	ID, Ord   int64
+}
+
 // sqlDeletedChannels returns the oldest channel of each of $2 random communities.
-var sqlDeletedChannels = stmt.Query2[clock.Time, int, struct{ Community, ID int64 }](`
+var sqlDeletedChannels = stmt.Query2[clock.Time, int, deletedChannel](`
 SELECT * FROM (
-    SELECT DISTINCT ON (community_id + 0) community_id AS community, channel_id AS id FROM ingest.deleted_channels
-    WHERE deleted_at < $1 ORDER BY community_id + 0, deleted_at
+    SELECT DISTINCT ON (community_id + 0) community_id AS community, channel_id AS id, sweep_ord AS ord
+    FROM ingest.deleted_channels WHERE deleted_at < $1 ORDER BY community_id + 0, deleted_at
 ) AS oldest ORDER BY random() LIMIT $2`, stmt.Uses("deleted_channels_time"))
 
-var sqlChannelEvents = stmt.Query3[tenant.ID, int64, int, events.Row](`
-SELECT community_id, body FROM ingest.events WHERE community_id = $1 AND channel_id = $2 LIMIT $3`,
-	stmt.Uses("events_channel"))
+type channelEventsArgs struct {
+	deletedChannel
+	Limit int
+}
+
+var sqlChannelEvents = stmt.Query[channelEventsArgs, events.Candidate](`
+SELECT e.ord, e.seq, true AS covered FROM (VALUES (false), (true)) AS part (in_thread), LATERAL (
+    SELECT ord, seq FROM ingest.events
+    WHERE community_id = @community AND channel_id = @id AND in_thread = part.in_thread AND ord <= @ord
+    ORDER BY ord DESC FETCH FIRST (@limit) ROWS WITH TIES
+) AS e ORDER BY e.ord DESC FETCH FIRST (@limit) ROWS WITH TIES`, stmt.Uses("events_channel"))
+
+type advanceSweepArgs struct {
+	deletedChannel
+	Next int64
+}
+
+// sqlAdvanceSweep changes no row if another replica has advanced the sweep.
+var sqlAdvanceSweep = stmt.Exec[advanceSweepArgs](`
+UPDATE ingest.deleted_channels SET sweep_ord = @next
+WHERE community_id = @community AND channel_id = @id AND sweep_ord = @ord`)
 
 // sqlChannelPositions positions in threads are deleted with their threads.
 var sqlChannelPositions = stmt.Exec3[tenant.ID, int64, int](`
@@ -94,7 +118,7 @@ DELETE FROM ingest.read_positions WHERE ctid = ANY (ARRAY(
 	stmt.Uses("read_positions_timeline"))
 
 var sqlFinishSweep = stmt.Exec2[tenant.ID, int64](`
-DELETE FROM ingest.deleted_channels WHERE community_id = $1 AND channel_id = $2`)
+DELETE FROM ingest.deleted_channels WHERE community_id = $1 AND channel_id = $2 AND sweep_ord < 0`)
 
 // modify runs fn under the community lock. It does nothing if the channel no longer exists
 // or its community is being deleted.
@@ -214,7 +238,7 @@ func (s *Store) SweepDeleted(ctx context.Context, before clock.Time, limit int) 
 	channels, err := sqlDeletedChannels(before, sweptCommunities).All(ctx, s.db.Pool)
 	removed := 0
 	for _, ch := range channels {
-		n, sweepErr := s.sweep(ctx, tenant.ID(ch.Community), ch.ID, limit)
+		n, sweepErr := s.sweep(ctx, ch, limit)
 		removed += max(n, 1)
 		err = errors.Join(err, sweepErr)
 	}
@@ -224,15 +248,29 @@ func (s *Store) SweepDeleted(ctx context.Context, before clock.Time, limit int) 
 	return removed, nil
 }
 
-func (s *Store) sweep(ctx context.Context, community tenant.ID, channel int64, limit int) (int, error) {
-	removed, err := s.db.EraseSelected(ctx, community, sqlChannelEvents(community, channel, limit))
+func (s *Store) sweep(ctx context.Context, ch deletedChannel, limit int) (int, error) {
+	removed, err := s.sweepEvents(ctx, ch, limit)
 	if err == nil && removed < limit {
 		var positions int
-		positions, err = s.db.Prune(ctx, "delete read positions", sqlChannelPositions(community, channel, limit-removed))
+		positions, err = s.db.Prune(ctx, "delete read positions", sqlChannelPositions(ch.Community, ch.ID, limit-removed))
 		removed += positions
 	}
 	if err == nil && removed < limit {
-		_, err = sqlFinishSweep(community, channel).Exec(ctx, s.db.Pool)
+		_, err = sqlFinishSweep(ch.Community, ch.ID).Exec(ctx, s.db.Pool)
 	}
 	return removed, err
+}
+
+func (s *Store) sweepEvents(ctx context.Context, ch deletedChannel, limit int) (int, error) {
+	if ch.Ord < 0 {
+		return 0, nil
+	}
+	page, err := sqlChannelEvents(channelEventsArgs{deletedChannel: ch, Limit: limit}).All(ctx, s.db.Pool)
+	if err != nil {
+		return 0, fmt.Errorf("find events: %w", err)
+	}
+	positions, next := events.NextPage(page, limit)
+	advance := sqlAdvanceSweep(advanceSweepArgs{deletedChannel: ch, Next: next})
+	_, err = s.db.EraseAt(ctx, ch.Community, positions, advance)
+	return len(positions), err
 }

@@ -2,6 +2,7 @@ package account
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -24,6 +25,21 @@ WITH erased AS (
     WHERE community_id = $1 AND pubkey = $2 RETURNING id)
 DELETE FROM ingest.scim_members WHERE person = (SELECT id FROM erased) AND community_id = $1`,
 	stmt.Uses("scim_members_person"))
+
+// A sign-in stores its time and its session in one transaction, so both rows have the same time.
+var sqlIsLatestSignIn = stmt.Query3[tenant.ID, nostr.PubKey, string, bool](`
+SELECT EXISTS (SELECT FROM ingest.people p, ingest.credentials_by_id($1, $3) AS t
+    WHERE p.community_id = $1 AND p.pubkey = $2 AND p.escrowed_key IS NOT NULL AND t.created_at = p.signed_in_at)`)
+
+// IsLatestSignIn reports whether r.Actor has a key in escrow, and their latest company sign-in started the session
+// with the given ID. Whoever holds only a copy of the key cannot start such a session.
+func IsLatestSignIn(ctx context.Context, r txn.Reader, session string) (bool, error) {
+	latest, err := sqlIsLatestSignIn(r.Community, r.Actor, session).One(ctx, r.Conn)
+	if err != nil {
+		return false, fmt.Errorf("read latest sign-in: %w", err)
+	}
+	return latest, nil
+}
 
 // Erase deletes the name, address, groups, SCIM user and escrowed key of the account that has key, if there is one.
 // It keeps the account's identifiers, its key and whether it is active. Without them, the next sign-in would get a

@@ -60,7 +60,7 @@ type entry struct {
 	mustCommit bool           // an executed command or emitted event, which can no longer be rejected
 
 	erase          []storedEvent // the events that it replaces or deletes
-	cleanupPending bool          // a vanish request covers more than erase
+	cleanupPending bool          // SweepVanished must finish this vanish request
 	withheld       bool          // a deletion that is applied but neither stored nor published
 	seq            int64         // its position in the log, once it has been appended
 	dueAt          int64         // for a republished reminder, its due time in Unix seconds

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
@@ -14,6 +15,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
+
+// ErasePage is the number of events that one transaction of bulk work erases. People's messages wait for that
+// transaction, so it should take about as long as a few of them do.
+const ErasePage = 50
 
 // sqlExpiredCommunities looks at each community, so that the backlog of one does not hide the others.
 var sqlExpiredCommunities = stmt.Query2[clock.Time, int, tenant.ID](`
@@ -23,10 +28,14 @@ CROSS JOIN LATERAL (
 ) AS oldest
 ORDER BY oldest.expires_at LIMIT $2`, stmt.Scans("communities"), stmt.Uses("events_expiry"))
 
-var sqlExpired = stmt.Query3[clock.Time, tenant.ID, int, Row](`
-SELECT community_id, body FROM ingest.events
+var sqlExpired = stmt.Query3[clock.Time, tenant.ID, int, int64](`
+SELECT seq FROM ingest.events
 WHERE expires_at <= $1 AND community_id = $2
 ORDER BY expires_at LIMIT $3`, stmt.Uses("events_expiry"))
+
+var sqlEventsAt = stmt.Query2[tenant.ID, []int64, Row](`
+SELECT $1::bigint AS community_id, e.body FROM unnest($2::bigint[]) AS q (seq)
+CROSS JOIN ingest.events_by_seq($1, q.seq) AS e`)
 
 var sqlBackupAge = stmt.Query0[time.Duration](`
 SELECT now() - snapshot_at FROM ingest.backup_state`, stmt.Scans("backup_state"))
@@ -54,31 +63,75 @@ func (s *Store) SweepExpired(ctx context.Context, now clock.Time, limit int) (in
 	}
 	removed := 0
 	for _, community := range communities {
-		n, eraseErr := s.EraseSelected(ctx, community, sqlExpired(now, community, limit))
+		n, eraseErr := s.eraseExpired(ctx, community, now, limit)
 		removed += n
 		err = errors.Join(err, eraseErr)
 	}
 	return removed, err
 }
 
-// EraseSelected erases the events that query returns as (ordinal, community_id, body) rows, and
-// returns their number. It holds the community lock, so query should have a small LIMIT.
-func (s *Store) EraseSelected(ctx context.Context, community tenant.ID, query stmt.Rows[Row]) (int, error) {
-	return s.eraseLocked(ctx, community, func(b *pgx.Batch, found func(storedEvent)) {
-		query.QueueEach(b, collectStored(func(_ int, st storedEvent) { found(st) }))
-	})
+// eraseExpired searches before it takes the lock, because the search passes the index entries of earlier pages.
+func (s *Store) eraseExpired(ctx context.Context, community tenant.ID, now clock.Time, limit int) (int, error) {
+	positions, err := sqlExpired(now, community, limit).All(ctx, s.Pool)
+	if err != nil {
+		return 0, fmt.Errorf("find expired events: %w", err)
+	}
+	return s.EraseSelected(ctx, community, sqlEventsAt(community, positions))
 }
 
-// eraseLocked takes the community lock, and erases the events that the queries of find report.
+// Candidate is an event that a sweep has examined on its way from new events to old ones.
+type Candidate struct {
+	Ord, Seq int64
+	// Covered is true if the sweep erases the event.
+	Covered bool
+}
+
+// NextPage returns the positions of the covered events in page, and the highest ord that remains to be examined,
+// or -1 if none does. page must be sorted by descending ord, and come from FETCH FIRST limit ROWS WITH TIES.
+func NextPage(page []Candidate, limit int) (positions []int64, next int64) {
+	for _, c := range page {
+		if c.Covered {
+			positions = append(positions, c.Seq)
+		}
+	}
+	if len(page) < limit {
+		return positions, -1
+	}
+	return positions, page[len(page)-1].Ord - 1
+}
+
+// EraseAt erases the events at up to ErasePage positions of the log, and runs advance in the same transaction, so
+// that a failover cannot keep a sweep's cursor and lose its deletions. It reports whether advance changed a row.
+// It holds the community lock.
+func (s *Store) EraseAt(
+	ctx context.Context, community tenant.ID, positions []int64, advance stmt.Command,
+) (advanced bool, err error) {
+	_, err = s.eraseLocked(ctx, community, sqlEventsAt(community, positions), func(b *pgx.Batch) {
+		advance.Queue(b).Exec(func(tag pgconn.CommandTag) error {
+			advanced = tag.RowsAffected() > 0
+			return nil
+		})
+	})
+	return advanced && err == nil, err
+}
+
+// EraseSelected erases the events that query returns, and returns their number. It holds the community lock, so
+// query should look up at most ErasePage events by their keys.
+func (s *Store) EraseSelected(ctx context.Context, community tenant.ID, query stmt.Rows[Row]) (int, error) {
+	return s.eraseLocked(ctx, community, query, func(*pgx.Batch) {})
+}
+
+// eraseLocked is like EraseSelected, and also sends the statements that queue adds.
 func (s *Store) eraseLocked(
-	ctx context.Context, community tenant.ID, find func(b *pgx.Batch, found func(storedEvent)),
+	ctx context.Context, community tenant.ID, query stmt.Rows[Row], queue func(*pgx.Batch),
 ) (int, error) {
 	var list []storedEvent
 	err := s.InTx(ctx, func(conn *pgx.Conn) error {
 		list = nil
 		b := &pgx.Batch{}
 		txn.QueueLock(b, community)
-		find(b, func(st storedEvent) { list = append(list, st) })
+		query.QueueEach(b, collectStored(func(_ int, st storedEvent) { list = append(list, st) }))
+		queue(b)
 		if err := conn.SendBatch(ctx, b).Close(); err != nil {
 			return err
 		}

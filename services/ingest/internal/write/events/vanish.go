@@ -8,7 +8,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
@@ -31,47 +30,59 @@ ON CONFLICT (community_id, pubkey) DO UPDATE SET until = excluded.until, request
 WHERE vanished.until < excluded.until`)
 
 type vanishingArgs struct {
-	vanishRequest
+	vanishSweep
 	Limit int
 }
 
-// sqlVanishingEvents returns a user's events, including deletions but not vanish requests. The newest
-// come first, because the first page of a channel must skip those that remain.
+// vanishingPage examines a user's events, and the events that name the user, from @ord down. A request covers the
+// user's events, including deletions but not vanish requests, and the gift wraps addressed to the user. The other
+// rows count toward the limit, which bounds the work. The newest come first, because the first page of a channel
+// must skip those that remain.
+const vanishingPage = `
+(SELECT ord, seq, pubkey = @pubkey AND kind <> 62 AS covered FROM ingest.events
+    WHERE community_id = @community AND author_key = ingest.author_key(@pubkey) AND ord <= @ord
+    ORDER BY ord DESC FETCH FIRST (@limit) ROWS WITH TIES)
+UNION ALL
+(SELECT t.ord, t.seq, t.kind = 1059 AND EXISTS (
+        SELECT FROM ingest.events_by_seq(@community, t.seq) AS e WHERE @pubkey = ANY (e.audience))
+    FROM ingest.event_tags t
+    WHERE t.key = ingest.index_key(@community, 'p', ingest.tag_key(@pubkey)) AND t.community_id = @community
+        AND t.ord <= @ord
+    ORDER BY t.ord DESC FETCH FIRST (@limit) ROWS WITH TIES)
+ORDER BY ord DESC FETCH FIRST (@limit) ROWS WITH TIES`
+
+var sqlVanishingPage = stmt.Query[vanishingArgs, Candidate](vanishingPage, stmt.Uses("events_author", "event_tags_key"))
+
 var sqlVanishingEvents = stmt.Query[vanishingArgs, Row](`
-SELECT community_id, body FROM ingest.events
-WHERE community_id = @community AND author_key = ingest.author_key(@pubkey) AND pubkey = @pubkey
-    AND created_at <= @until AND kind <> 62
-ORDER BY ord DESC LIMIT @limit`, stmt.Uses("events_author"))
+SELECT e.community_id, e.body FROM (`+vanishingPage+`) AS q
+CROSS JOIN ingest.events_by_seq(@community, q.seq) AS e WHERE q.covered`,
+	stmt.Uses("events_author", "event_tags_key"))
 
-// sqlVanishingWraps returns the gift wraps addressed to a user.
-var sqlVanishingWraps = stmt.Query[vanishingArgs, Row](`
-SELECT e.community_id, e.body FROM ingest.event_tags t
-CROSS JOIN ingest.events_by_seq(@community, t.seq) AS e
-WHERE t.key = ingest.index_key(@community, 'p', ingest.tag_key(@pubkey)) AND t.community_id = @community
-    AND t.kind = 1059
-    AND e.created_at <= @until AND @pubkey = ANY (e.audience)
-LIMIT @limit`, stmt.Uses("event_tags_key"))
+// SQL fragments about the row v of ingest.vanished.
+const (
+	isUnswept = `(v.sweep_until IS DISTINCT FROM v.until OR v.sweep_ord >= 0)`
+	// The ID of zeros has the highest ord.
+	sweepCursor = `CASE WHEN v.sweep_until = v.until THEN v.sweep_ord ELSE ingest.ord(v.until, int8send(0)) END`
+)
 
-// whereUnfinished selects the vanished users v who still have stored events. The ID of zeros has the highest ord.
-const whereUnfinished = `, LATERAL (SELECT ingest.ord(v.until, int8send(0))) AS last (ord)
-WHERE EXISTS (
-        SELECT FROM ingest.events e
-        WHERE e.community_id = v.community_id AND e.author_key = ingest.author_key(v.pubkey) AND e.ord <= last.ord
-            AND e.pubkey = v.pubkey AND e.kind IS DISTINCT FROM 62)
-    OR EXISTS (
-        SELECT FROM ingest.event_tags t
-        WHERE t.key = ingest.index_key(v.community_id, 'p', ingest.tag_key(v.pubkey)) AND t.ord <= last.ord
-            AND t.community_id = v.community_id AND t.kind = 1059)`
+var sqlUnsweptVanished = stmt.Query1[int, vanishSweep](`
+SELECT v.community_id AS community, v.pubkey, v.until, `+sweepCursor+` AS ord FROM ingest.vanished v
+WHERE `+isUnswept+` LIMIT $1`, stmt.Uses("vanished_unswept"))
 
-var sqlUnfinishedVanished = stmt.Query1[int, vanishRequest](`
-SELECT v.community_id AS community, v.pubkey, v.until FROM ingest.vanished v`+whereUnfinished+`
-LIMIT $1`, stmt.Scans("vanished"), stmt.Uses("event_tags_key", "events_author"))
+type advanceVanishedArgs struct {
+	vanishSweep
+	Next int64
+}
+
+// sqlAdvanceVanished changes no row if another replica has advanced the sweep, or a later request has restarted it.
+var sqlAdvanceVanished = stmt.Exec[advanceVanishedArgs](`
+UPDATE ingest.vanished v SET sweep_until = v.until, sweep_ord = @next
+WHERE v.community_id = @community AND v.pubkey = @pubkey AND v.until = @until AND ` + sweepCursor + ` = @ord`)
 
 var sqlIsVanishing = stmt.Query2[tenant.ID, [][]byte, bool](`
-SELECT EXISTS (SELECT FROM (
-    SELECT $1::bigint AS community_id, k.pubkey, `+access.VanishedUntil("$1", "k.pubkey")+` AS until
-    FROM unnest($2::bytea[]) AS k (pubkey) OFFSET 0) AS v`+whereUnfinished+`)`,
-	stmt.Uses("event_tags_key", "events_author"))
+SELECT EXISTS (SELECT FROM unnest($2::bytea[]) AS k (pubkey) CROSS JOIN LATERAL (
+    SELECT * FROM ingest.vanished WHERE community_id = $1 AND pubkey = k.pubkey OFFSET 0) AS v
+    WHERE ` + isUnswept + `)`)
 
 // sqlLatestWrite returns the time $3, or the timestamp of key $2's newest event, gift wrap or upload if that is later.
 // A client's clock can be ahead. The upper bits of ord are created_at.
@@ -85,11 +96,6 @@ SELECT greatest($3::bigint,
     (SELECT max(signed_at) FROM media.live_uploads WHERE pubkey = $2 AND community_id = $1
         AND uploaded_at > '-infinity'))`, stmt.Uses("events_author", "event_tags_key", "uploads_pubkey"))
 
-// VanishPage is the maximum number of events, and separately of gift wraps, that one transaction
-// erases for a vanish request (NIP-62). It bounds the time under the community lock. The
-// ingest.vanished row hides the remainder from readers.
-const VanishPage = 200
-
 // vanishRequest covers a user's events up to a time in Unix seconds.
 type vanishRequest struct {
 	Community tenant.ID
@@ -97,20 +103,10 @@ type vanishRequest struct {
 	Until     int64
 }
 
-// queue reads one page of the covered events. It calls full if more may remain.
-func (v vanishRequest) queue(b *pgx.Batch, found func(storedEvent), full func()) {
-	args := vanishingArgs{vanishRequest: v, Limit: VanishPage}
-	for _, query := range []stmt.Rows[Row]{sqlVanishingEvents(args), sqlVanishingWraps(args)} {
-		n := 0
-		count := collectStored(func(_ int, st storedEvent) {
-			found(st)
-			n++
-			if n == VanishPage {
-				full()
-			}
-		})
-		query.QueueEach(b, count)
-	}
+// vanishSweep is a request whose events up to Ord remain to be erased.
+type vanishSweep struct {
+	vanishRequest
+	Ord int64
 }
 
 // queueRecord stores the request, which hides the covered events and files, and revokes the user's credentials.
@@ -143,7 +139,7 @@ func (s *Store) Vanish(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error 
 	return nil
 }
 
-// IsVanishing reports whether SweepVanished has events of any of keys left to erase.
+// IsVanishing reports whether SweepVanished has work left for any of keys.
 func IsVanishing(ctx context.Context, r txn.Reader, keys [][]byte) (bool, error) {
 	vanishing, err := sqlIsVanishing(r.Community, keys).One(ctx, r.Conn)
 	if err != nil {
@@ -152,32 +148,42 @@ func IsVanishing(ctx context.Context, r txn.Reader, keys [][]byte) (bool, error)
 	return vanishing, nil
 }
 
-// queueVanishing reads the events that e will erase. The community lock keeps the result
-// valid.
+// queueVanishing reads the first page of the events that e covers, which e will erase. The community lock keeps
+// the result valid. The ingest.vanished row hides the user's other events until SweepVanished reaches them.
 func queueVanishing(b *pgx.Batch, e *entry) {
-	vanishRequest{e.Community, e.Event.PubKey, e.Event.CreatedAt}.queue(b,
-		func(st storedEvent) { e.erase = append(e.erase, st) }, func() { e.cleanupPending = true })
+	_, newest := commitlog.OrdRange(0, e.Event.CreatedAt)
+	sweep := vanishSweep{vanishRequest{e.Community, e.Event.PubKey, e.Event.CreatedAt}, newest}
+	sqlVanishingEvents(vanishingArgs{vanishSweep: sweep, Limit: ErasePage}).QueueEach(b,
+		collectStored(func(_ int, st storedEvent) { e.erase = append(e.erase, st) }))
+	e.cleanupPending = true
 }
 
-// SweepVanished erases one page of remaining events for each of up to limit vanished users. It
-// returns the number erased, so 0 means that no work remains. It briefly locks one community
-// after another, and pauses after each page.
+// SweepVanished erases one page of remaining events for each of up to limit vanished users. It briefly locks one
+// community after another, and pauses after each page. It returns the number of sweeps that it has advanced, so 0
+// means that no work remains, or that another replica is doing it.
 func (s *Store) SweepVanished(ctx context.Context, limit int) (int, error) {
-	list, err := sqlUnfinishedVanished(limit).All(ctx, s.Pool)
+	list, err := sqlUnsweptVanished(limit).All(ctx, s.Pool)
 	if err != nil {
 		return 0, fmt.Errorf("find vanished keys: %w", err)
 	}
-	removed := 0
+	sweeps := 0
 	for _, v := range list {
 		start := time.Now()
-		n, eraseErr := s.eraseLocked(ctx, v.Community, func(b *pgx.Batch, found func(storedEvent)) {
-			v.queue(b, found, func() {})
-		})
-		removed += n
-		err = errors.Join(err, eraseErr)
-		if eraseErr == nil { // a community that cannot be locked must not use up the others' time
+		advanced, pageErr := s.sweepVanishedPage(ctx, v)
+		err = errors.Join(err, pageErr)
+		if advanced { // a community that cannot be locked must not use up the others' time
+			sweeps++
 			lifecycle.Pace(ctx, start)
 		}
 	}
-	return removed, err
+	return sweeps, err
+}
+
+func (s *Store) sweepVanishedPage(ctx context.Context, v vanishSweep) (advanced bool, err error) {
+	page, err := sqlVanishingPage(vanishingArgs{vanishSweep: v, Limit: ErasePage}).All(ctx, s.Pool)
+	if err != nil {
+		return false, fmt.Errorf("find vanished events: %w", err)
+	}
+	positions, next := NextPage(page, ErasePage)
+	return s.EraseAt(ctx, v.Community, positions, sqlAdvanceVanished(advanceVanishedArgs{vanishSweep: v, Next: next}))
 }

@@ -1,0 +1,123 @@
+package e2e_test
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+)
+
+// restriction returns Lea's entry in the list of bans.
+func (l *leaver) restriction() api.Restriction {
+	l.t.Helper()
+	list, err := api.ListRestrictions.Call(l.t.Context(), l.alice.api, api.ModerationQuery{})
+	require.NoError(l.t, err)
+	require.Len(l.t, list, 1)
+	require.True(l.t, list[0].Banned)
+	return list[0]
+}
+
+func testDeactivationKeepsExpiry(t *testing.T, l *leaver) {
+	t.Helper()
+	setActive := l.provision()
+	l.publish(l.alice, sdk.Ban(l.key.PubKey(), time.Hour, "cool down"))
+	before := l.restriction()
+	setActive(false)
+	require.Nil(t, l.restriction().BanExpiresAt)
+	setActive(true)
+	require.Equal(t, before.BanExpiresAt, l.restriction().BanExpiresAt)
+	require.Equal(t, before.BanReason, l.restriction().BanReason)
+}
+
+func testShortBanDuringDeactivation(t *testing.T, l *leaver) {
+	t.Helper()
+	setActive := l.provision()
+	setActive(false)
+	l.publish(l.alice, sdk.Ban(l.key.PubKey(), time.Hour, ""))
+	require.Nil(t, l.restriction().BanExpiresAt)
+	setActive(true)
+	require.NotNil(t, l.restriction().BanExpiresAt)
+}
+
+func testCopiedReason(t *testing.T, l *leaver) {
+	t.Helper()
+	setActive := l.provision()
+	setActive(false)
+	l.publish(l.alice, sdk.Ban(l.key.PubKey(), 0, *l.restriction().BanReason))
+	setActive(true)
+	require.Nil(t, l.restriction().BanExpiresAt)
+}
+
+func testOperatorsBan(t *testing.T, l *leaver) {
+	t.Helper()
+	setActive := l.provision()
+	l.offboardAsOperator()
+	requireRefused := func(key nostr.PubKey) {
+		t.Helper()
+		require.ErrorContains(t, errOf(l.alice.api.Publish(t.Context(), sdk.Unban(key, ""))), "community reinstate")
+	}
+	requireRefused(l.key.PubKey())
+
+	l.publish(l.alice, sdk.Ban(l.key.PubKey(), time.Hour, ""))
+	setActive(false)
+	setActive(true)
+	require.Nil(t, l.restriction().BanExpiresAt, "neither a shorter ban nor a reactivation replaces the operator's ban")
+
+	successor := l.co.replaceKey(l.key.PubKey(), nil)
+	requireRefused(successor)
+	require.NoError(t, l.co.reinstate("lea"))
+	require.Equal(t, successor, l.co.session("lea", "after").PubKey())
+}
+
+// The token is Alice's, and no owner may offboard another.
+func testDeactivatedOwner(t *testing.T, l *leaver) {
+	t.Helper()
+	owner := api.MemberRequest{MemberRef: l.member(), Role: "owner"}
+	require.NoError(t, errOf(api.PutCommunityMember.Call(t.Context(), l.cluster.Operator(t), owner)))
+	l.createChannel("diary", "private")
+	webhookWorks := assets["webhook"].make(l, l.signer)
+	setActive := l.provision()
+
+	setActive(false)
+	require.ErrorIs(t, l.co.enter(l.key), sdk.ErrDenied)
+	require.ErrorContains(t, errOf(l.co.trySession("lea")), "deactivated")
+	require.False(t, webhookWorks())
+
+	setActive(true)
+	require.Equal(t, "owner", l.co.mustLink(l.key, "lea").Role)
+	require.NoError(t, errOf(l.signer.Publish(t.Context(), sdk.NewMessage("diary", "still here"))))
+	require.False(t, webhookWorks())
+}
+
+// With 500 profiles, a lookup uses the directory, which lists only the people who have access.
+func testFindsBannedByName(t *testing.T, l *leaver) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("publishes 500 profiles")
+	}
+	setName := func(as *sdk.Client, name string) {
+		l.send(as, &nostr.Event{Kind: nostr.KindMetadata, Content: `{"name":"` + name + `"}`})
+	}
+	l.cluster.SetAccess(t, l.host, api.AccessOpen)
+	setName(l.signer, "Lea")
+	for i := range 500 {
+		name := "visitor " + strconv.Itoa(i)
+		setName(l.co.as(nostrtest.Key(name)), name)
+	}
+	l.offboard(l.alice.api, api.OffboardRequest{})
+	l.cluster.Settle(t, l.host)
+
+	found, err := lookup.User(t.Context(), l.alice.api, "lea")
+	require.NoError(t, err)
+	require.Equal(t, l.key.PubKey(), found)
+	found, err = lookup.User(t.Context(), l.co.as(nostrtest.Key("bob")), "visitor 7")
+	require.NoError(t, err, "a member cannot list the bans, and needs no such list")
+	require.Equal(t, nostrtest.PubKey("visitor 7"), found)
+}
