@@ -266,6 +266,19 @@ UPDATE ingest.communities SET downloads = 'members', hide_notification_text = tr
 WHERE downloads = 'members' AND hide_notification_text AND max_retention_days = 90`))
 }
 
+func TestMove_RefusesATargetWhoseClockIsAhead(t *testing.T) {
+	if testing.Short() {
+		t.Skip("migrates a second database")
+	}
+	source := newSource(t)
+	target := newRelay(t, pgtest.Empty(t))
+	// Both databases share a server, so the target gets a clock of its own.
+	target.exec(`CREATE OR REPLACE FUNCTION public.confirmed_now() RETURNS timestamptz LANGUAGE sql STABLE
+AS $$ SELECT now() + interval '400 days' $$`)
+	require.ErrorContains(t, newMove(source, target, nil).Run(t.Context()), "the target's clock shows")
+	require.True(t, source.writable())
+}
+
 func TestCompareObjects_FindsOrphanedAndMissing(t *testing.T) {
 	r := newSource(t)
 	r.put("blobs/1/uploading", "x")

@@ -86,6 +86,22 @@ SELECT count(*) FROM commitlog.entries WHERE type = 'reminder' AND seq = $1 AND 
 	f.RequireStored(r)
 }
 
+func TestRemind_PublishesAgainAfterAClockThatWasAhead(t *testing.T) {
+	f := storetest.New(t)
+	later := due.AddDate(0, 0, 30)
+	f.MustAccept(newReminder(f, "tea", later))
+	require.Len(t, remind(f, due.AddDate(0, 0, 400)), 1)
+
+	_, err := events.RearmReminders(t.Context(), f.Admin, due)
+	require.NoError(t, err)
+	require.Empty(t, remind(f, due))
+	require.Len(t, remind(f, later), 1)
+
+	_, err = events.RearmReminders(t.Context(), f.Admin, later)
+	require.NoError(t, err)
+	require.Zero(t, scheduledReminders(f), "a reminder that was on time is not repeated")
+}
+
 func TestRemind_SurvivesReplicaCrash(t *testing.T) {
 	f := storetest.New(t)
 	f.MustAccept(newReminder(f, "tea", due), newReminder(f, "cake", due))
