@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
@@ -74,7 +75,9 @@ func Describe(cfg *Config) boot.Descriptor {
 			if err != nil {
 				return nil, err
 			}
-			database.RequireKeys(env, s.registerKeys)
+			database.RequireKeys(env, func(ctx context.Context, conn *pgx.Conn) error {
+				return s.registerKeys(ctx, conn, env.Credentials.RetiredKeys())
+			})
 			maps.Copy(env.Status.Probes, diagnose.Probes(database.Pool(env), env.Bus, cfg.PresenceReplicas))
 			key, _ := cfg.relayKey() // New has validated it
 			diagnose.AddChecklist(env.Status, database.Pool(env), env.Bus, key, cfg.CommunityQuota)
@@ -88,8 +91,8 @@ func Describe(cfg *Config) boot.Descriptor {
 }
 
 // registerKeys compares the replica's keys with the database, and starts the rotations that its
-// settings ask for.
-func (s *Service) registerKeys(ctx context.Context, conn *pgx.Conn) error {
+// settings ask for. retired holds the service keys that the settings retire.
+func (s *Service) registerKeys(ctx context.Context, conn *pgx.Conn, retired []string) error {
 	// A replica that is going to exit must not retire a key, because that stops the running ones.
 	if err := s.keyring.Check(ctx, conn, s.cfg.PreviousEscrowID, account.SecretIDs); err != nil {
 		return err
@@ -97,5 +100,8 @@ func (s *Service) registerKeys(ctx context.Context, conn *pgx.Conn) error {
 	if err := s.relayKeys.Register(ctx, conn); err != nil {
 		return err
 	}
-	return s.keyring.Register(ctx, conn, s.cfg.PreviousEscrowID)
+	if err := s.keyring.Register(ctx, conn, s.cfg.PreviousEscrowID); err != nil {
+		return err
+	}
+	return keystate.RetireServiceKeys(ctx, conn, retired)
 }

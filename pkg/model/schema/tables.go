@@ -230,6 +230,7 @@ var tables = []Table{
 	// The whole relay.
 	{Name: "ingest.relay_keys", Key: noKey, NoBackup: inManifest, NoPurge: relayWide},
 	{Name: "ingest.escrow_secrets", Key: noKey, NoBackup: inManifest, NoPurge: relayWide},
+	{Name: "ingest.operator_keys", Key: noKey, NoBackup: inManifest, NoPurge: relayWide},
 	{Name: "audit.signing_keys", Key: noKey, NoBackup: inManifest, NoPurge: relayWide},
 	{Name: "media.object_store", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
 	{Name: "ingest.declaration_problems", Key: noKey, NoBackup: ofDatabase, NoPurge: "replaced by each declaration"},
@@ -237,6 +238,7 @@ var tables = []Table{
 	{Name: "ingest.used_operator_auth_events", Key: noKey, NoBackup: shortLived, NoPurge: relayWide},
 	{Name: "public.apiary_clock", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
 	{Name: "public.apiary_clock_errors", Key: noKey, NoBackup: inManifest, NoPurge: relayWide},
+	{Name: "public.apiary_retired_service_keys", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
 	{Name: "public.apiary_migrations", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
 	{Name: "public.apiary_definitions", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
 	{Name: "workflow.river_migration", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},

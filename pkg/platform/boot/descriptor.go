@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
+	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 )
 
 // Descriptor declares a service and its dependencies, independent of the topology.
@@ -65,6 +66,8 @@ type Env struct {
 	DB Pool
 	// Peers holds the replicas of each service in Descriptor.Peers.
 	Peers map[string]*rpc.Peers
+	// Credentials holds this replica's service key, and the keys that it trusts or knows to be retired.
+	Credentials *serviceauth.Credentials
 	// Replicas holds this service's own replicas.
 	Replicas *replicas.Set
 	// Checks is initially empty. New may add dependency checks to it, by name.

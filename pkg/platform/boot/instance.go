@@ -85,6 +85,7 @@ func NewInstance(ctx context.Context, d Descriptor, h Host) (*Instance, error) {
 			Checks:   map[string]admin.Check{},
 
 			TracerProvider: h.RPC.TracerProvider,
+			Credentials:    h.RPC.Credentials,
 		},
 		group: lifecycle.NewGroup(lifecycle.Config{OnDraining: func() { close(draining) }}),
 	}
@@ -161,7 +162,25 @@ func (i *Instance) connect(ctx context.Context, d Descriptor, h Host) (err error
 		}
 		return nil
 	}))
+	i.add("service keys", lifecycle.Func(i.requireCurrentKeys))
 	return nil
+}
+
+// requireCurrentKeys runs after the database and the peers have said which service keys are retired.
+// Settings from before a rotation fail the start, so that a rollout stops while the old replicas serve.
+// A running replica fails only if its own key is retired, because a rolling rotation retires keys that
+// the other replicas still list.
+func (i *Instance) requireCurrentKeys(ctx context.Context, ready func()) error {
+	if err := i.env.Credentials.CheckCurrent(); err != nil {
+		return ConfigError(err)
+	}
+	ready()
+	select {
+	case <-i.env.Credentials.OwnKeyRetired():
+		return serviceauth.ErrOwnKeyRetired
+	case <-ctx.Done():
+		return nil
+	}
 }
 
 func (i *Instance) newServer(d Descriptor, h Host) *rpc.Server {

@@ -97,6 +97,18 @@ UPDATE ingest.escrow_secrets SET state = 'retired', retired_at = now() WHERE id 
 INSERT INTO ingest.escrow_secrets (id, state) VALUES (decode($1, 'hex'), 'current')`),
 }
 
+// Operator is the key in the all-in-one's file operator.key. Its ID is its public key. A rotation
+// needs no setting, because the all-in-one replaces a missing key.
+var Operator = &Kind{
+	Name: "operator key", Setting: "the file operator.key",
+	sqlRead: stmt.Query0[keyRow](`
+SELECT encode(id, 'hex') AS id, state FROM ingest.operator_keys`, stmt.Scans("operator_keys")),
+	sqlRetire: stmt.Exec1[string](`
+UPDATE ingest.operator_keys SET state = 'retired', retired_at = now() WHERE id = decode($1, 'hex')`),
+	sqlPromote: stmt.Exec1[string](`
+INSERT INTO ingest.operator_keys (id, state) VALUES (decode($1, 'hex'), 'current')`),
+}
+
 var sqlLock = stmt.Exec0(`SELECT pg_advisory_xact_lock(hashtext('ingest.relay_keys'))`)
 
 // ErrNotCurrent matches the error for a key that is retired, unknown or missing.

@@ -9,7 +9,9 @@ import (
 	"strings"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
 	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/tap"
@@ -21,12 +23,16 @@ import (
 // tokenHeader carries the service token. Proxied requests use Authorization for the end user.
 const tokenHeader = "apiary-token"
 
+// retiredHeader lists the retired service keys in the response to a health watch. The gateway and
+// fanout have no database, so they learn of those keys from their peers.
+const retiredHeader = "apiary-retired-keys"
+
 // HTTP is the entry in Callers that allows requests to the HTTP handler.
 const HTTP = "HTTP"
 
 // Callers is a server's allow-list. It maps a caller's name to full method names
 // ("/pkg.Service/Method"), gRPC service names ("pkg.Service") and HTTP. Every authenticated caller
-// may check the server's health.
+// may check the server's health, even with a retired key.
 type Callers map[string][]string
 
 // tokenSource implements credentials.PerRPCCredentials.
@@ -51,6 +57,8 @@ func (s *Server) authorize(ctx context.Context, token, method, addr string) (str
 	case err != nil:
 		err = status.Error(codes.Unauthenticated, err.Error())
 	case service == healthpb.Health_ServiceDesc.ServiceName:
+	case caller == serviceauth.Retired:
+		err = status.Error(codes.Unauthenticated, "the caller's key is retired")
 	case !slices.Contains(allowed, method) && !slices.Contains(allowed, service):
 		err = status.Errorf(codes.PermissionDenied, "%s is not allowed to call %s", caller, method)
 	case caller == serviceauth.Operator:
@@ -73,6 +81,21 @@ func (s *Server) authorizeGRPC(ctx context.Context, info *tap.Info) (context.Con
 	}
 	_, err := s.authorize(ctx, strings.Join(info.Header[tokenHeader], ","), info.FullMethodName, addr)
 	return ctx, err
+}
+
+// healthServer adds retiredHeader to the standard health service.
+type healthServer struct {
+	*health.Server
+	credentials *serviceauth.Credentials
+}
+
+func (h healthServer) Watch(req *healthpb.HealthCheckRequest, stream healthpb.Health_WatchServer) error {
+	if h.credentials != nil {
+		if err := stream.SetHeader(metadata.MD{retiredHeader: h.credentials.RetiredKeys()}); err != nil {
+			return err
+		}
+	}
+	return h.Server.Watch(req, stream)
 }
 
 type operatorKey struct{}

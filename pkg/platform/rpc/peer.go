@@ -151,6 +151,10 @@ func (q *peer) supervise() error {
 // watchHealth applies the status that the replica reports, until the stream fails.
 func (q *peer) watchHealth(ctx context.Context) error {
 	stream, err := q.health.Watch(ctx, &healthpb.HealthCheckRequest{})
+	if credentials := q.owner.deps.Credentials; err == nil && credentials != nil {
+		header, _ := stream.Header() // Recv reports a failure
+		credentials.Retire(header[retiredHeader])
+	}
 	for err == nil {
 		var resp *healthpb.HealthCheckResponse
 		if resp, err = stream.Recv(); err == nil {

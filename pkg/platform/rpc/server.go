@@ -94,7 +94,7 @@ func NewServer(cfg ServerConfig, opts ServerOptions) *Server {
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minClientPing, PermitWithoutStream: true}),
 	)
-	healthpb.RegisterHealthServer(s.grpc, s.health)
+	healthpb.RegisterHealthServer(s.grpc, healthServer{s.health, opts.Credentials})
 	s.health.Shutdown() // NOT_SERVING until Run listens
 	return s
 }

@@ -37,7 +37,7 @@ type ClientConfig struct {
 // Config holds the settings for making and receiving calls.
 type Config struct {
 	ClientConfig `embed:""`
-	TrustedKeys  []string `help:"Public keys of callers: the content of the trusted-keys file from 'apiary auth keygen'. A caller may have several keys." placeholder:"CALLER:PUBKEY"`
+	TrustedKeys  []string `help:"Public keys of callers: the content of the trusted-keys file from 'apiary auth keygen'. A caller may have several keys. The caller 'retired' retires a key for good." placeholder:"CALLER:PUBKEY"`
 	MutualTLS    bool     `help:"Require callers to present a certificate signed by --auth.tls-ca." name:"mutual-tls"`
 }
 
@@ -46,16 +46,20 @@ type Credentials struct {
 	cfg     Config
 	key     ed25519.PrivateKey // nil without Config.Key
 	callers map[string]string  // caller names by hex-encoded public key
+	// ownRetired is closed when key is retired.
+	ownRetired chan struct{}
 
 	mu       sync.Mutex
 	issued   map[string]issuedToken // by service; guarded by mu
 	verified map[string]bool        // tokens with a valid signature; guarded by mu
+	retired  map[string]bool        // by hex-encoded public key; guarded by mu
 }
 
 // New validates cfg and checks that its files are readable.
 func New(cfg Config) (*Credentials, error) {
 	c := &Credentials{
 		cfg: cfg, callers: map[string]string{}, issued: map[string]issuedToken{}, verified: map[string]bool{},
+		retired: map[string]bool{}, ownRetired: make(chan struct{}),
 	}
 	if cfg.Key.IsSet() {
 		if len(strings.TrimSpace(cfg.Key.Reveal())) < minKeyLength {
@@ -75,6 +79,9 @@ func New(cfg Config) (*Credentials, error) {
 			return nil, fmt.Errorf("auth.trusted-keys: %s and %s have the same key; each needs its own", other, caller)
 		}
 		c.callers[pubkey] = caller
+		if caller == Retired {
+			c.Retire([]string{pubkey})
+		}
 	}
 	switch {
 	case (cfg.TLSCert == "") != (cfg.TLSKey == ""):

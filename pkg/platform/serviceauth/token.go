@@ -40,15 +40,15 @@ func (c *Credentials) Token(service string) string {
 	return c.issued[service].text
 }
 
-// Verify checks a token that service received and returns the caller's name. Errors are safe to log
-// and to send to the caller.
+// Verify checks a token that service received and returns the caller's name, which is Retired for a
+// retired key. Errors are safe to log and to send to the caller.
 func (c *Credentials) Verify(token, service string) (caller string, err error) {
 	fields := strings.SplitN(token, ".", 4)
 	if len(fields) != 4 {
 		return "", errors.New("no service token; set APIARY_AUTH_KEY_FILE to the caller's key file")
 	}
-	caller, trusted := c.callers[fields[0]]
-	if !trusted {
+	caller = c.callerOf(fields[0])
+	if caller == "" {
 		return "", fmt.Errorf("the caller's key is not in --auth.trusted-keys of %s", service)
 	}
 	timestamp, err := strconv.ParseInt(fields[2], 10, 64)
@@ -70,7 +70,7 @@ func (c *Credentials) verifySignature(token, pubkey, signature string) bool {
 	if cached {
 		return true
 	}
-	key, _ := hex.DecodeString(pubkey) // validated by New
+	key, _ := hex.DecodeString(pubkey) // validated by New or Retire
 	sig, err := hex.DecodeString(signature)
 	if err != nil || !ed25519.Verify(key, []byte(strings.TrimSuffix(token, "."+signature)), sig) {
 		return false

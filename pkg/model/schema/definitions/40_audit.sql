@@ -81,5 +81,6 @@ GRANT EXECUTE ON FUNCTION audit.purge TO apiary_audit;
 CREATE OR REPLACE VIEW ingest.key_rotations (name, retired_at) AS
 SELECT 'relay key', retired_at FROM ingest.relay_keys
 UNION ALL SELECT 'escrow secret', retired_at FROM ingest.escrow_secrets
+UNION ALL SELECT 'operator key', retired_at FROM ingest.operator_keys
 UNION ALL SELECT 'audit key', retired_at FROM audit.signing_keys;
 GRANT SELECT ON ingest.key_rotations TO apiary_ingest;

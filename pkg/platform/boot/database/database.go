@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/recent"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
+	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 )
 
 const (
@@ -44,7 +45,7 @@ func (c *Connector) Open(ctx context.Context, db boot.Database, deps rpc.Deps) (
 	cfg := postgres.Config(*c)
 	cfg.Role = db.Role
 	cfg.AppName = db.Role
-	pool := &checkedPool{cfg: cfg, readOnly: db.ReadOnly, failure: make(chan error, 1)}
+	pool := &checkedPool{cfg: cfg, readOnly: db.ReadOnly, credentials: deps.Credentials, failure: make(chan error, 1)}
 	var err error
 	pool.Pool, err = postgres.NewPool(ctx, cfg, postgres.PoolOptions{
 		OnStorageError: pool.storageError.Set, OnSchemaTooNew: pool.fail, Admit: pool.admit,
@@ -100,8 +101,9 @@ type checkedPool struct {
 	cfg          postgres.Config
 	standby      *pgxpool.Pool // set by OpenStandby
 
-	register   func(context.Context, *pgx.Conn) error // set by RequireKeys
-	registered atomic.Bool
+	credentials *serviceauth.Credentials               // may be nil
+	register    func(context.Context, *pgx.Conn) error // set by RequireKeys
+	registered  atomic.Bool
 }
 
 func (p *checkedPool) fail(err error) {
@@ -128,7 +130,7 @@ func (p *checkedPool) Run(ctx context.Context, ready func()) error {
 	}
 	ready()
 	var recheck <-chan time.Time
-	if p.register != nil {
+	if p.hasKeys() {
 		recheck = time.Tick(keyInterval)
 	}
 	for {

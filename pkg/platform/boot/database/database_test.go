@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -12,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
+	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -60,6 +62,28 @@ func TestRequireKeys_StopsReplicasWhoseKeyIsNotCurrent(t *testing.T) {
 	rolledBack, env := replicaWithKey(t, "0a", "0b")
 	require.ErrorIs(t, rolledBack.Ping(t.Context()), keystate.ErrNotCurrent)
 	require.Error(t, KeysCurrent(env)())
+}
+
+func TestServiceKeys_AreRetiredInARunningReplica(t *testing.T) {
+	keys := serviceauth.NewKeyring("gateway", "search")
+	gateway, err := serviceauth.New(keys.Config("gateway"))
+	require.NoError(t, err)
+	search, err := serviceauth.New(keys.Config("search"))
+	require.NoError(t, err)
+	c := Connector(config.MustDefault(postgres.Config{URL: config.NewSecret(pgtest.URL(t))}))
+	pool, err := c.Open(t.Context(), boot.Database{Role: "apiary_search", ReadOnly: true}, rpc.Deps{Credentials: search})
+	require.NoError(t, err)
+	defer pool.Close()
+	require.NoError(t, pool.Ping(t.Context()))
+
+	token := gateway.Token("search")
+	pubkey, _, _ := strings.Cut(token, ".")
+	require.NoError(t, keystate.RetireServiceKeys(t.Context(), pgtest.New(t), []string{pubkey}))
+	pool.(*checkedPool).recheckKeys(t.Context())
+	caller, err := search.Verify(token, "search")
+	require.NoError(t, err)
+	require.Equal(t, serviceauth.Retired, caller)
+	require.Empty(t, pool.(*checkedPool).failure, "a rolling rotation must not stop the running replicas")
 }
 
 // The chart's evaluation mode migrates only after its pods are ready.

@@ -3,6 +3,7 @@ package database
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -46,9 +47,11 @@ func KeysCurrent(env *boot.Env) func() error {
 	}
 }
 
+func (p *checkedPool) hasKeys() bool { return p.register != nil || p.credentials != nil }
+
 // admit is the pool's postgres.PoolOptions.Admit.
 func (p *checkedPool) admit(ctx context.Context, conn *pgx.Conn) error {
-	if p.register == nil || p.registered.Load() {
+	if !p.hasKeys() || p.registered.Load() {
 		return nil
 	}
 	// A caller with little time left, such as the first attempt at startup, must not cut the check
@@ -61,7 +64,10 @@ func (p *checkedPool) admit(ctx context.Context, conn *pgx.Conn) error {
 func (p *checkedPool) registerKeys(ctx context.Context, conn *pgx.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, keyTimeout)
 	defer cancel()
-	err := p.register(ctx, conn)
+	err := p.readServiceKeys(ctx, conn)
+	if err == nil && p.register != nil {
+		err = p.register(ctx, conn)
+	}
 	switch {
 	case err == nil:
 		p.registered.Store(true)
@@ -71,6 +77,23 @@ func (p *checkedPool) registerKeys(ctx context.Context, conn *pgx.Conn) error {
 		return nil
 	}
 	return err
+}
+
+// readServiceKeys stops trusting the service keys that the database has retired. Until the replica's
+// keys have been confirmed once, it also fails if the settings have such a key.
+func (p *checkedPool) readServiceKeys(ctx context.Context, conn *pgx.Conn) error {
+	if p.credentials == nil {
+		return nil
+	}
+	retired, err := keystate.RetiredServiceKeys(ctx, conn)
+	if err != nil {
+		return err
+	}
+	p.credentials.Retire(retired)
+	if err := p.credentials.CheckCurrent(); err != nil && !p.registered.Load() {
+		return fmt.Errorf("%w: %w", keystate.ErrNotCurrent, err)
+	}
+	return nil
 }
 
 // recheckKeys ignores an outage, which Ping reports.

@@ -46,17 +46,26 @@ func TestServe_RemovesAReplacedOperatorKey(t *testing.T) {
 	require.Contains(t, s.banner, "Removed the earlier key "+first)
 	require.NotContains(t, run("client", "channel", "list", "--key", "first.key", "--relay", s.url), "vault")
 
-	// The file was moved by mistake. Putting it back loses nothing.
+	// A stale copy of the file neither brings the key back nor locks the operator out.
 	second := keyOf(file)
 	s = restart(s, "first.key", file)
-	require.Regexp(t, first+` +owner`, members())
+	third := keyOf(file)
+	require.NotEqual(t, first, third)
+	require.Equal(t, first, keyOf("data/operator.key."+first[:8]))
+	require.NotContains(t, members(), first)
 	require.NotContains(t, members(), second)
+	require.Regexp(t, third+` +owner`, members())
 	run("client", "send", "vault", "still here", "--key", file, "--relay", s.url)
+
+	// A key that the relay has never had is replaced in the same way.
+	s = restart(s, "ada.key", file)
+	require.NotEqual(t, ada, keyOf(file))
+	last := keyOf(file)
 
 	// Version 0.5.0 kept no record, so the relay can only point to the key.
 	execSQL(t, database, `UPDATE ingest.communities SET operator_key = NULL`,
 		`UPDATE ingest.community_members m SET added_at = c.created_at FROM ingest.communities c
-		WHERE m.pubkey = '\x`+first+`'`)
-	s = restart(s, file, "first.key")
-	require.Contains(t, s.banner, "community offboard localhost "+first)
+		WHERE m.pubkey = '\x`+last+`'`)
+	s = restart(s, file, "last.key")
+	require.Contains(t, s.banner, "community offboard localhost "+last)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -42,6 +43,9 @@ type recordedKey struct {
 	*keystate.Kind
 
 	name string
+	// optional is set if the relay replaces a missing key by itself. An archive omits such a key if it is
+	// not current.
+	optional bool
 	// ids returns the IDs of the keys in a value of the setting, which is not empty.
 	ids func(value string) ([]string, error)
 	// states returns the field of a manifest that holds the source's states.
@@ -53,13 +57,7 @@ type recordedKey struct {
 var recordedKeys = []recordedKey{
 	{
 		Kind: keystate.Relay, name: RelayKey, states: func(m *Manifest) *keystate.States { return &m.RelayKeys },
-		ids: func(value string) ([]string, error) {
-			key, err := nostr.ParseSecretKey(value)
-			if err != nil {
-				return nil, err
-			}
-			return []string{key.PubKey().String()}, nil
-		},
+		ids: pubKeyOf,
 		// Makes ingest sign the key's state events again, unless it is ingest's own key.
 		sqlAdopt: `
 INSERT INTO ingest.relay_keys AS k (pubkey, state, active_until)
@@ -83,6 +81,20 @@ INSERT INTO audit.signing_keys SELECT decode($1, 'hex'), $2::text WHERE $2 = 're
 		sqlAdopt: `
 INSERT INTO ingest.escrow_secrets SELECT decode($1, 'hex'), $2::text WHERE $2 = 'retired' ON CONFLICT DO NOTHING`,
 	},
+	{
+		Kind: keystate.Operator, name: OperatorKey, states: func(m *Manifest) *keystate.States { return &m.OperatorKeys },
+		ids: pubKeyOf, optional: true,
+		sqlAdopt: `
+INSERT INTO ingest.operator_keys SELECT decode($1, 'hex'), $2::text WHERE $2 = 'retired' ON CONFLICT DO NOTHING`,
+	},
+}
+
+func pubKeyOf(value string) ([]string, error) {
+	key, err := nostr.ParseSecretKey(value)
+	if err != nil {
+		return nil, err
+	}
+	return []string{key.PubKey().String()}, nil
 }
 
 // check fails unless value, which may be empty, holds the current key.
@@ -112,14 +124,19 @@ func (m *Manifest) readKeyStates(ctx context.Context, db stmt.DB) (err error) {
 	return nil
 }
 
-// checkBackupKeys fails unless m has every current key, or is meant to have no keys.
+// checkBackupKeys fails unless m has every current key that is not optional, or is meant to have no keys.
 func (m *Manifest) checkBackupKeys() error {
 	if m.Keys == nil {
 		return nil
 	}
 	var errs []error
 	for _, k := range recordedKeys {
-		if err := k.check(*k.states(m), m.Keys[k.name]); err != nil {
+		switch err := k.check(*k.states(m), m.Keys[k.name]); {
+		case err == nil:
+		case k.optional:
+			m.Keys = maps.Clone(m.Keys) // the caller owns the map
+			delete(m.Keys, k.name)
+		default:
 			errs = append(errs, fmt.Errorf("%w; set %s as for the relay, or use --no-keys", err, k.Setting))
 		}
 	}

@@ -49,6 +49,9 @@ func TestBackup_RefusesKeysThatAreNotCurrent(t *testing.T) {
 	r := newRelay(t, pgtest.URL(t))
 	r.rotateTo("old", "new")
 	for _, k := range recordedKeys {
+		if k.optional {
+			continue
+		}
 		for want, wrong := range map[string]string{
 			"is retired": keysOf("old")[k.name], "is not the current one": keysOf("other")[k.name], "is missing": "",
 		} {
@@ -61,6 +64,20 @@ func TestBackup_RefusesKeysThatAreNotCurrent(t *testing.T) {
 	}
 	require.NoError(t, r.backupWith(io.Discard, keysOf("new")))
 	require.NoError(t, r.backupWith(io.Discard, nil))
+}
+
+func TestBackup_OmitsARetiredOperatorKey(t *testing.T) {
+	r := newRelay(t, pgtest.URL(t))
+	r.rotateTo("old", "new")
+	keys := keysOf("new")
+	keys[OperatorKey] = keysOf("old")[OperatorKey]
+	var file bytes.Buffer
+	require.NoError(t, r.backupWith(&file, keys))
+	archive, err := Open(&file, identity)
+	require.NoError(t, err)
+	require.NoError(t, archive.Check())
+	delete(keys, OperatorKey)
+	require.Equal(t, keys, archive.Keys)
 }
 
 func TestRestore_KeepsTheStatesOfKeys(t *testing.T) {
@@ -79,7 +96,7 @@ func TestRestore_KeepsTheStatesOfKeys(t *testing.T) {
 		require.Equal(t, want, got, k.name)
 	}
 
-	target.exec(`TRUNCATE ingest.relay_keys, ingest.escrow_secrets, audit.signing_keys`)
+	target.exec(`TRUNCATE ingest.relay_keys, ingest.escrow_secrets, ingest.operator_keys, audit.signing_keys`)
 	target.rotateTo("old")
 	require.ErrorContains(t, target.restore(archive.Bytes()), "was retired before the backup")
 }

@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -43,8 +45,12 @@ func (c *authKeygenCmd) Run(_ context.Context, env command.Env) error {
 		}
 	}
 	trusted := filepath.Join(c.Dir, "trusted-keys")
-	if err := datadir.Replace(trusted, []byte(strings.Join(ring.TrustedKeys(), ","))); err != nil {
+	dropped, err := writeTrustedKeys(trusted, ring)
+	if err != nil {
 		return err
+	}
+	for _, caller := range dropped {
+		env.Notef("Retired a key of %s, because no file has it any more.", caller)
 	}
 	users := filepath.Join(c.Dir, "nats-users.conf")
 	if err := datadir.Replace(users, []byte(apiary.NATSUsers(ring))); err != nil {
@@ -56,6 +62,20 @@ func (c *authKeygenCmd) Run(_ context.Context, env command.Env) error {
 		"    APIARY_AUTH_KEY_FILE=%s\n    APIARY_AUTH_TRUSTED_KEYS=$(cat %s)\n\n"+
 		"To restrict NATS, include %s in its authorization block and set --nats.use-auth-key.",
 		strings.Join(names, ", "), serviceauth.KeyFile(c.Dir, "SERVICE"), trusted, users)
+}
+
+// writeTrustedKeys makes the file at path trust the keys of ring, and retire its other keys. It returns
+// the caller of each key that it has newly retired.
+func writeTrustedKeys(path string, ring serviceauth.Keyring) ([]string, error) {
+	previous, err := os.ReadFile(path) //nolint:gosec // the operator's directory
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	entries, dropped, err := ring.Supersede(strings.Split(string(previous), ","))
+	if err != nil {
+		return nil, err
+	}
+	return dropped, datadir.Replace(path, []byte(strings.Join(entries, ",")))
 }
 
 // rejectRestoredKeys fails if dir holds the keys of a backup or of a data directory. They would be taken

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -67,14 +66,6 @@ func newProcess(
 	}()
 	if p.operator, err = loadIdentity(dir, "operator"); err != nil {
 		return nil, err
-	}
-	if p.cfg.Services.Gateway.Contact == "" {
-		p.cfg.Services.Gateway.Contact = p.operator.key.PubKey().String()
-	}
-	g := &p.cfg.Services.Gateway
-	if _, port, _ := net.SplitHostPort(g.Listen); len(g.OperatorHosts) == 0 && port != "0" {
-		g.OperatorHosts = []string{"operator." + localHost + ":" + port} // tokens must match the port
-		g.OperatorKeys = []string{p.operator.key.PubKey().String()}
 	}
 	if !p.cfg.Services.Ingest.RelayKey.IsSet() {
 		if p.relay, err = loadIdentity(dir, "relay"); err != nil {
@@ -176,6 +167,9 @@ func (p *process) Run(ctx context.Context, ready func()) (err error) {
 		if err := recordExternalDatabase(p.dir); err != nil {
 			return err
 		}
+	}
+	if err := p.trustOperatorKey(ctx, database); err != nil {
+		return err
 	}
 	nats, err := embedded.Start(ctx, embedded.Config{
 		StoreDir: p.dir.Path("nats"), MaxMemory: max(natsMemory, 2*p.cfg.Services.Ingest.PresenceBucketSize),

@@ -33,7 +33,7 @@ type Storage struct {
 	PostgresURL string
 	// Bucket is empty if the files are in the data directory.
 	Bucket, Endpoint, Region, AccessKey, SecretKey string
-	RelayKey, AuditKey, EscrowSecret, OperatorKey  string
+	RelayKey, AuditKey, EscrowSecret               string
 }
 
 // storageSocket returns a path that is as long as controlSocket, the path of ingest's socket.
@@ -49,7 +49,7 @@ func (p *process) serveStorage(ctx context.Context) (stop func(), err error) {
 		PostgresURL: p.cfg.Postgres.URL.Reveal(), Bucket: s3.Bucket, Endpoint: s3.Endpoint, Region: s3.Region,
 		AccessKey: s3.AccessKey.Reveal(), SecretKey: s3.SecretKey.Reveal(),
 		RelayKey: services.Ingest.RelayKey.Reveal(), AuditKey: services.Audit.SigningKey.Reveal(),
-		EscrowSecret: services.Ingest.EscrowSecret.Reveal(), OperatorKey: p.operator.key.Hex(),
+		EscrowSecret: services.Ingest.EscrowSecret.Reveal(),
 	}
 	path := storageSocket(p.sockets[Ingest])
 	_ = os.Remove(path) // a killed server leaves its socket behind

@@ -24,6 +24,9 @@ func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
 	if err != nil {
 		return err
 	}
+	if err := p.recordOperatorKey(ctx); err != nil {
+		return err
+	}
 	created := false
 	switch {
 	case p.declared != nil:

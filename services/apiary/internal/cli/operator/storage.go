@@ -74,8 +74,8 @@ func (f *StorageFlags) givenKeys() map[string]string {
 	}
 }
 
-// resolve completes the flags with the settings of the running server. It reads the key files only
-// if no server runs, because a server may have been given other keys.
+// resolve completes the flags with the settings of the running server. A key file comes last, because
+// the server may have been given another key.
 func (f *StorageFlags) resolve(ctx context.Context) (*storage, error) {
 	if !f.hasDataDir() && f.S3.Bucket == "" {
 		return nil, command.Usagef("--postgres.url requires the location of the files; set --media.s3.bucket or --data")
@@ -95,11 +95,10 @@ func (f *StorageFlags) resolve(ctx context.Context) (*storage, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case server == nil:
-		return s, s.readKeyFiles()
+	case server != nil:
+		s.inherit(server)
 	}
-	s.inherit(server)
-	return s, nil
+	return s, s.readKeyFiles()
 }
 
 // inherit takes the settings that s lacks from a running server.
@@ -112,8 +111,7 @@ func (s *storage) inherit(server *serve.Storage) {
 		}
 	}
 	for name, key := range map[string]string{
-		backup.RelayKey: server.RelayKey, backup.AuditKey: server.AuditKey,
-		backup.EscrowKey: server.EscrowSecret, backup.OperatorKey: server.OperatorKey,
+		backup.RelayKey: server.RelayKey, backup.AuditKey: server.AuditKey, backup.EscrowKey: server.EscrowSecret,
 	} {
 		s.keys[name] = cmp.Or(s.keys[name], strings.TrimSpace(key))
 	}

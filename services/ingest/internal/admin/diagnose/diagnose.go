@@ -85,7 +85,7 @@ SELECT DISTINCT false,
 FROM ingest.key_rotations
 WHERE retired_at <= now() AND retired_at > (
     SELECT snapshot_at FROM ingest.backup_state WHERE id = 1 AND snapshot_at > now() - interval '36 hours')`,
-	stmt.Scans("relay_keys", "escrow_secrets", "signing_keys"), stmt.WallClock("only reports"))
+	stmt.Scans("relay_keys", "escrow_secrets", "operator_keys", "signing_keys"), stmt.WallClock("only reports"))
 
 const day = 24 * time.Hour
 
