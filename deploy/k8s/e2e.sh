@@ -5,7 +5,7 @@
 # usage: REGISTRY=HOST [TAG=dev] [ONLY=SCENARIO,...] [KEEP=1] [GATEWAY_CLASS=envoy] [NATS_CHART=PATH] e2e.sh [HELM FLAGS...]
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-scenarios=${ONLY:-evaluation,agents,policies,production}
+scenarios=${ONLY:-evaluation,agents,policies,operations,production}
 export TAG=${TAG:-dev}
 unset MAKEFLAGS ONLY ARGS # they are not meant for "make images"
 
@@ -100,7 +100,7 @@ harness_log() { k logs -l app.kubernetes.io/component=agent-probe --tail -1 "$@"
 
 [ -n "${REGISTRY:-}" ] || fail "set REGISTRY to a registry that you can push to, and that the nodes can pull from"
 for scenario in ${scenarios//,/ }; do
-	[ -e "deploy/k8s/e2e-$scenario.sh" ] || fail "ONLY must list some of evaluation, agents, policies and production"
+	[ -e "deploy/k8s/e2e-$scenario.sh" ] || fail "ONLY must list some of evaluation, agents, policies, operations and production"
 done
 echo "testing in the context $(kubectl config current-context)"
 admission=$(kubectl api-resources -o name | grep 'admissionpolic' | paste -sd , -)
