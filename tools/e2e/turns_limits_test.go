@@ -102,8 +102,8 @@ func testMentionOfOutsiders(t *testing.T, h hosting) {
 	require.NotContains(t, result, "Helper")
 }
 
-// The harness's renewals and Alice's turn use the same key as Bob's turn.
-func TestHostedAgents_KeepTheirRatesForEachAsker(t *testing.T) {
+// The harness's renewals and Alice's turn use the same key as Bob's turn. Bob's bot shares Bob's rates.
+func TestHostedAgents_KeepTheirRatesForEachPerson(t *testing.T) {
 	t.Parallel()
 	const quota = 3
 	c := e2e.New(t, e2e.Configure(func(c *apiary.Config) {
@@ -115,6 +115,11 @@ func TestHostedAgents_KeepTheirRatesForEachAsker(t *testing.T) {
 	d := newDesk(h)
 	flooding := h.ask(d.bob, d.agent, "team")
 	other := h.ask(d.alice, d.agent, "team")
+	bot := e2e.DialAgent(t, c.Gateway(0), h.host, "bot", "bob")
+	h.publish(d.alice, sdk.AddMember("team", nostrtest.PubKey("bot"), ""))
+	bot.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("team"),
+		nostrtest.Tag("p", d.agent.PubKey.String()))
+	second := h.claim(d.agent)
 	for _, request := range []func(runningTurn) (int, string){
 		func(r runningTurn) (int, string) { return r.do(http.MethodGet, "/api/channels", "") },
 		func(r runningTurn) (int, string) { return r.write(r.message(rand.Text())) },
@@ -124,6 +129,11 @@ func TestHostedAgents_KeepTheirRatesForEachAsker(t *testing.T) {
 		}
 		status, body := request(other)
 		require.Equal(t, http.StatusOK, status, body)
+		// The rate refills by one request in 20 seconds, so a few requests must exhaust it.
+		for range quota {
+			status, _ = request(second)
+		}
+		require.Equal(t, http.StatusTooManyRequests, status, "a second key must not double Bob's rate")
 	}
 	for range 2 * quota {
 		require.False(t, other.report("working"))

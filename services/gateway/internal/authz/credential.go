@@ -28,6 +28,8 @@ type Credential struct {
 	Origin origin.Origin
 	// Partner is the other person, if this is an agent's turn in a conversation of two.
 	Partner nostr.PubKey
+	// Person is as in api.Turn, if this is an agent's turn. Ingest of 0.5.0 leaves it zero.
+	Person nostr.PubKey
 
 	secret string
 }
@@ -58,6 +60,7 @@ func (a *Authorizer) Verify(
 	}
 	copy(c.Issuer[:], resp.GetIssuer())
 	copy(c.Partner[:], resp.GetPartner())
+	copy(c.Person[:], resp.GetPerson())
 	return c, nil
 }
 

@@ -3,6 +3,7 @@
 package clientapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -123,8 +124,8 @@ type request struct {
 
 func (a *API) newRequest(ctx context.Context, c httpapi.Caller) request {
 	client := a.Limiter.Client(c.IP, time.Now())
-	if c.Grant.IsTurn() {
-		client.Asker = c.Origin.Last().Person
+	if credential, ok := ctx.Value(credentialKey{}).(*authz.Credential); ok && c.Grant.IsTurn() {
+		client.Asker = cmp.Or(credential.Person, c.Origin.Last().Person)
 	}
 	return request{c, edge.CommunityFrom(ctx).Community, client}
 }

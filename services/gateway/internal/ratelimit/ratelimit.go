@@ -235,7 +235,8 @@ func charge(buckets *limit.Keyed[Caller], c Caller, now time.Time, n int, unit s
 // Client is the rate-limit state of one WebSocket connection or HTTP request.
 type Client struct {
 	// Asker is zero unless the request is from a hosted agent's turn. The agent has its rates once for each asker, so
-	// that one person's turns cannot stop the others' (P13). The limits of its owner cover them all.
+	// that one person's turns cannot stop the others' (P13). An asker that is an agent counts as its owner. The limits
+	// of the hosted agent's owner cover all askers.
 	Asker nostr.PubKey
 
 	limiter                     *Limiter

@@ -101,7 +101,9 @@ type VerifyTokenResponse struct {
 	// origin is that of the credential's writes; see package origin.
 	Origin string `protobuf:"bytes,6,opt,name=origin,proto3" json:"origin,omitempty"`
 	// partner is set for an agent's turn in a conversation of two. It is the other person's public key, 32 bytes.
-	Partner       []byte `protobuf:"bytes,10,opt,name=partner,proto3" json:"partner,omitempty"`
+	Partner []byte `protobuf:"bytes,10,opt,name=partner,proto3" json:"partner,omitempty"`
+	// person is set for an agent's turn. It is the public key by which limits count the asker, 32 bytes.
+	Person        []byte `protobuf:"bytes,11,opt,name=person,proto3" json:"person,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -174,6 +176,13 @@ func (x *VerifyTokenResponse) GetOrigin() string {
 func (x *VerifyTokenResponse) GetPartner() []byte {
 	if x != nil {
 		return x.Partner
+	}
+	return nil
+}
+
+func (x *VerifyTokenResponse) GetPerson() []byte {
+	if x != nil {
+		return x.Person
 	}
 	return nil
 }
@@ -528,7 +537,7 @@ const file_apiary_ingest_v1_token_proto_rawDesc = "" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x1e\n" +
 	"\n" +
 	"connecting\x18\x03 \x01(\bR\n" +
-	"connecting\"\xa9\x01\n" +
+	"connecting\"\xc1\x01\n" +
 	"\x13VerifyTokenResponse\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\fR\x06issuer\x12\x16\n" +
 	"\x06scopes\x18\x03 \x03(\tR\x06scopes\x12\x1a\n" +
@@ -536,7 +545,8 @@ const file_apiary_ingest_v1_token_proto_rawDesc = "" +
 	"\x02id\x18\x05 \x01(\tR\x02id\x12\x16\n" +
 	"\x06origin\x18\x06 \x01(\tR\x06origin\x12\x18\n" +
 	"\apartner\x18\n" +
-	" \x01(\fR\apartnerJ\x04\b\x01\x10\x02\"F\n" +
+	" \x01(\fR\apartner\x12\x16\n" +
+	"\x06person\x18\v \x01(\fR\x06personJ\x04\b\x01\x10\x02\"F\n" +
 	"\x14CheckSessionsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\tR\x03ids\"-\n" +

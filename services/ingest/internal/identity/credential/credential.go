@@ -254,10 +254,11 @@ func (s *Server) VerifyToken(
 	ctx context.Context, req *ingestv1.VerifyTokenRequest,
 ) (*ingestv1.VerifyTokenResponse, error) {
 	var t Verified
-	var partner []byte
+	var partner, person []byte
 	err := s.DB.Precheck(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(r txn.Reader) (err error) {
 		t, err = Verify(ctx, r, req.GetSecret(), req.GetConnecting())
 		if err == nil && t.IsTurn() {
+			person = t.Person[:]
 			partner, err = sqlPartner(r.Community, t.ID).One(ctx, r.Conn)
 		}
 		return err
@@ -267,6 +268,7 @@ func (s *Server) VerifyToken(
 	}
 	return &ingestv1.VerifyTokenResponse{
 		Id: t.ID, Issuer: t.Issuer[:], Scopes: t.Scopes, Channels: t.Channels, Partner: partner, Origin: string(t.Origin),
+		Person: person,
 	}, txn.RPCError(err, "verify the API token")
 }
 
@@ -275,6 +277,8 @@ type Verified struct {
 	api.Token
 	// Origin is that of the writes that the credential makes.
 	Origin origin.Origin
+	// Person is as in api.Turn. It is zero unless the credential is a turn's.
+	Person nostr.PubKey
 }
 
 // Verify returns the credential that has the secret, or ErrEnded. connecting is true if the client opens a socket.
@@ -289,9 +293,10 @@ func Verify(ctx context.Context, r txn.Reader, secret []byte, connecting bool) (
 	case t.Kind == api.TurnCredential:
 		turn, err := readTurn(ctx, r, id)
 		t.Channels = turn.Channels
-		return Verified{t, TurnOrigin(turn.Origin, id, turn.Asker, t.Issuer)}, err
+		return Verified{Token: t, Origin: TurnOrigin(turn.Origin, id, turn.Asker, t.Issuer), Person: turn.Person}, err
 	}
-	return Verified{t, origin.New(origin.Step{Means: origin.Means(t.Kind), Credential: id, Person: t.Issuer})}, nil
+	step := origin.Step{Means: origin.Means(t.Kind), Credential: id, Person: t.Issuer}
+	return Verified{Token: t, Origin: origin.New(step)}, nil
 }
 
 // Prune deletes up to limit tokens that expired before the given time and returns their number.

@@ -96,14 +96,15 @@ type turnRow struct {
 	Clones, Asked bool
 	// Origin is that of the prompt.
 	Origin origin.Origin
-	Asker  nostr.PubKey
+	// Asker and Person are as in api.Turn.
+	Asker, Person nostr.PubKey
 }
 
 // A credential never gains a channel, so that the harness knows all that a session may have read.
 var sqlTurnChannels = stmt.Query2[tenant.ID, string, turnRow](`
 SELECT ARRAY(SELECT h FROM (`+audienceChannels("$1", "turn.agent", "turn.channel_id")+`) AS q
     WHERE q.id = ANY (t.channel_ids)) AS channels, cardinality(t.channel_ids) AS granted, turn.origin, turn.asker,
-    `+keepsRepositories+` AS clones, `+KeepsAsker("$1", "turn")+` AS asked
+    coalesce(turn.person, turn.asker) AS person, `+keepsRepositories+` AS clones, `+KeepsAsker("$1", "turn")+` AS asked
 FROM ingest.credentials t
 JOIN ingest.turns turn ON turn.community_id = $1 AND turn.id = $2 AND turn.agent IS NOT DISTINCT FROM t.issuer
     AND turn.state = 'open'
