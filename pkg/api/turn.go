@@ -48,6 +48,12 @@ var (
 	ReleaseTurn = define[TurnRef, Empty](Route{
 		Pattern: "POST /api/turns/{turn}/release", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
 	})
+	// NarrowTurn removes channels and repositories from what a running turn can read. It never adds any. A harness
+	// calls it before the turn reads anything, so that the turn has no more access than the turns that wrote its files.
+	NarrowTurn = define[TurnSources, Empty](Route{
+		Pattern: "POST /api/turns/{turn}/narrow", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
+		MaxBody: 32 << 10,
+	})
 	// UseRemote asks whether a turn may fetch or push a repository on a Git host, which the harness
 	// has granted to the turn's channel. The rules for the channel's own repositories apply. Once the
 	// turn may fetch, the relay stops the turn if it loses that right, so the harness need not ask
@@ -124,6 +130,9 @@ type Turn struct {
 	Person nostr.PubKey `json:"person,omitzero"`
 	// Shared is true if others than its owner may prompt the agent. One person must then not get all of its slots.
 	Shared bool `json:"shared,omitempty"`
+	// Workflow is the ID of the workflow that wrote the first prompt, if any. Other people may have chosen parts of
+	// that prompt, so the turn must not share files with the turns that Asker has prompted in person.
+	Workflow string `json:"workflow,omitempty"`
 	// Template is the text that a workflow's owner wrote, if the prompt is from a workflow.
 	Template string `json:"template,omitempty"`
 	// Channels are the IDs of the channels that the credential can read now.
@@ -152,17 +161,13 @@ type Turn struct {
 	Repositories []TurnRepository `json:"repositories,omitempty"`
 }
 
-// Authority identifies everything on the relay that the turn can read or push to. A harness must not give a
-// turn the files of a turn that had another asker or another authority.
-func (t *Turn) Authority() []string {
-	entries := slices.Clone(t.Channels)
-	for _, r := range t.Repositories {
-		entries = append(entries, "repository "+r.Name)
-		if r.MayPush {
-			entries = append(entries, "push "+r.Name)
-		}
-	}
-	return entries
+// TurnSources lists what a turn may continue to read.
+type TurnSources struct {
+	Turn string `json:"-" path:"turn"`
+	// Channels are IDs from Turn.Channels. The turn's own channel always remains.
+	Channels []string `json:"channels,omitempty"`
+	// Repositories are names from Turn.Repositories. The channel of each must be in Channels.
+	Repositories []string `json:"repositories,omitempty"`
 }
 
 // TurnRepository is a Git repository that a turn can clone.
@@ -240,7 +245,7 @@ type TurnOrder struct {
 	// timeout of the harness.
 	Waiting bool `json:"waiting,omitempty"`
 	// Yield is true if the asker has sent a newer prompt in the conversation. The harness should let the running
-	// command complete, and then finish the turn with TurnResult.Yielded.
+	// command complete, and then finish the turn with TurnResult.Yielded. It should not wait for an approval.
 	Yield bool `json:"yield,omitempty"`
 }
 

@@ -465,4 +465,9 @@ func testTurnWorkflows(t *testing.T, h hosting) {
 	list, err := api.ListRuns.Call(t.Context(), alice.api, api.RunQuery{Workflow: id})
 	require.NoError(t, err)
 	require.Equal(t, "@scout", list.Runs[len(list.Runs)-1].Trace[0].Output["not_in_channel"])
+
+	require.Equal(t, id.String(), turn.Workflow)
+	reviewer := h.create(alice, api.AgentSettings{Name: "Reviewer"}, "general")
+	turn.finish("@Reviewer please check this.", 0)
+	require.Equal(t, id.String(), h.claim(reviewer).Workflow, "a handoff must not pass for Alice's own prompt")
 }

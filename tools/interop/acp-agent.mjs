@@ -1,4 +1,5 @@
 // A scripted agent on the official TypeScript ACP SDK. The first word of a message selects its behavior.
+import { execSync } from 'node:child_process'
 import { randomBytes, randomUUID } from 'node:crypto'
 import { appendFileSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { Readable, Writable } from 'node:stream'
@@ -71,11 +72,17 @@ async function turn({ params: { sessionId, prompt }, client: peer }) {
     case 'flood':
       await Promise.all(Array.from({ length: 3000 }, () => say('x')))
       break
+    case 'serve':
+      execSync('tail -f /dev/null &', { stdio: 'ignore' })
+      await say('serving')
+    // falls through
     case 'permission': {
       await update({ sessionUpdate: 'tool_call', toolCallId: '1', title: 'apiary_tool', kind: argument, rawInput: { run: 'ls' } })
       const options = ['allow_always', 'allow_once', 'reject_once'].map((kind) => ({ kind, name: kind, optionId: kind }))
       const request = { sessionId, options, toolCall: { toolCallId: '1' } }
-      await say((await peer.request(client.session.requestPermission, request)).outcome.optionId)
+      const { outcome } = await peer.request(client.session.requestPermission, request)
+      if (outcome.outcome === 'cancelled') return { stopReason: 'cancelled' }
+      await say(outcome.optionId)
       break
     }
     case 'channels': {

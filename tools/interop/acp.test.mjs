@@ -172,6 +172,25 @@ test('ACP: a paused turn resumes with the decision about its card', async (t) =>
   assert.equal(w.events.filter((e) => e.kind === approvalKind).length, 1)
 })
 
+test('ACP: a correction during an approval names the commands that it stops', async (t) => {
+  const w = await workspace(t)
+  w.start('--ask', 'always')
+  const waiting = await w.mention('serve execute')
+  await w.inThread(approvalKind, waiting)
+  assert.equal(await w.ask('instead', [['e', waiting.id, '', 'reply']]), 'echo: instead')
+  assert.match(await w.replyTo(waiting), /serving.*still running.*`tail`.*to read your next message/s)
+})
+
+test('ACP: a correction reaches a paused turn', async (t) => {
+  const w = await workspace(t)
+  w.start('--ask', 'always', '--max-turns', '1')
+  const paused = await w.mention('serve execute')
+  await w.inThread(approvalKind, paused)
+  assert.equal(await w.ask('meanwhile'), 'echo: meanwhile')
+  assert.equal(await w.ask('instead', [['e', paused.id, '', 'reply']]), 'echo: instead')
+  assert.match(await w.replyTo(paused), /serving.*still running.*`tail`.*to read your next message/s)
+})
+
 test('ACP: a program cannot call the model beyond the budget', async (t) => {
   const w = await workspace(t)
   await w.json('agent', 'set', w.bot.name, '--daily-tokens', '25')

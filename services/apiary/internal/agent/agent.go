@@ -32,7 +32,6 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/acpclient"
@@ -186,7 +185,7 @@ func newRunner(ctx context.Context, cfg Config, relay *sdk.Client) (*runner, err
 // selfTest starts a container and the program once, so that a fault is reported at startup instead of in
 // a thread. It sets r.status.Program.
 func (r *runner) selfTest(ctx context.Context) error {
-	dir, err := r.store.Open(ctx, rand.Text(), nostr.PubKey{}, nil)
+	dir, err := r.store.Open(ctx, rand.Text(), "", nil)
 	if err != nil {
 		return fmt.Errorf("%w; check --data", err)
 	}

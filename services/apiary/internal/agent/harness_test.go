@@ -11,7 +11,6 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/checkout"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/program"
@@ -135,7 +134,7 @@ func TestRunner_ExplainsMistakes(t *testing.T) {
 		`"gİthub.com" must be HOST`:  func(c *Config) { c.AllowHosts = []string{"gİthub.com"} },
 		"do not pass OPENAI_API_KEY": func(c *Config) { c.Env = []string{"OPENAI_API_KEY"} },
 		"do not pass GIT_TOKEN_A":    func(c *Config) { c.Secrets = []string{"GIT_TOKEN_A=12345678"} },
-		"set GIT_TOKEN_MY_GIT_CO":    func(c *Config) { c.Repositories = []string{"https://my-git.co/a=" + testChannel} },
+		"set GIT_TOKEN_MY__GIT_CO":   func(c *Config) { c.Repositories = []string{"https://my-git.co/a=" + testChannel} },
 		"must be like feature/":      func(c *Config) { c.BranchPrefix = "a/../b" },
 		"set ANTHROPIC_API_KEY":      func(c *Config) { c.Command = []string{"claude"} },
 		"--model works only for":     func(c *Config) { c.Model = "local" },
@@ -200,7 +199,7 @@ func TestRunner_KeepsTheProgramFromReadingItsLog(t *testing.T) {
 
 func openThread(t *testing.T, s threadstore.Store, key string, authority ...string) *threadstore.Dir {
 	t.Helper()
-	dir, err := s.Open(t.Context(), key, nostr.PubKey{}, authority)
+	dir, err := s.Open(t.Context(), key, "", authority)
 	require.NoError(t, err)
 	t.Cleanup(dir.Close)
 	return dir

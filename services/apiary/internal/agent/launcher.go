@@ -71,10 +71,8 @@ func newLauncher(cfg Config, owner ownerEnvironment, toRelay http.RoundTripper) 
 		return nil, err
 	}
 	to := proxy.Destinations{
-		ModelPolicy: modelapi.Policy{
-			Model: cfg.Model, AllowProviderTools: cfg.AllowProviderTools, AllowFields: cfg.AllowModelFields,
-		},
-		GitHosts: l.grants.Servers(), RelayTransport: toRelay,
+		ModelPolicy: modelapi.Policy{AllowProviderTools: cfg.AllowProviderTools, AllowFields: cfg.AllowModelFields},
+		GitHosts:    l.grants.Servers(), RelayTransport: toRelay,
 		Egress: proxy.NewEgress(owner.all, l.settings.Authorities.Certificates()),
 	}
 	if to.Relay, err = url.Parse(cfg.Relay.URL); err != nil {
@@ -142,6 +140,7 @@ func (l *launcher) prepare(
 	if err != nil {
 		return err
 	}
+	w.proxy.AllowModels(append(program.ModelNames(environment.Env), l.settings.Model))
 	if len(environment.Replaced) > 0 {
 		l.warnOnce.Do(func() {
 			w.log.WarnContext(ctx, "replacing variables of the image", slog.Any("variables", environment.Replaced))

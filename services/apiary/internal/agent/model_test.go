@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -47,4 +48,14 @@ func TestCheckModelName_NeedsTheProviderIfThereAreSeveral(t *testing.T) {
 	cfg.Model = "google/large"
 	_, err = newTestRunner(t, cfg)
 	require.NoError(t, err)
+}
+
+func TestModelNames_ComeOnlyFromSettingsForModels(t *testing.T) {
+	t.Parallel()
+	names := program.ModelNames(map[string]string{
+		"ANTHROPIC_MODEL": "team/large[1m]", "MODELS": "a:q4,b", "MODEL_URL": "https://gateway.example/sonar",
+		"CODEX_CONFIG": `{"model":"local"}`, "PROJECT": "sonar",
+	})
+	require.Subset(t, names, []string{"team/large", "a:q4", "b", "local"})
+	require.NotContains(t, strings.Join(names, " "), "sonar")
 }

@@ -2,9 +2,12 @@ package agent
 
 import (
 	"bufio"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -66,4 +69,44 @@ func TestProxy_ConnectsOnlyToTheEntryThatMatched(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "HTTP/1.1 200 OK\r\n\r\nthe server speaks first", string(all))
 	require.Equal(t, "github.example:443", <-targets)
+}
+
+// One address of a content delivery network serves many sites, and selects a site by the name in the TLS handshake.
+func TestProxy_PassesOnlyTheAllowedHostsNameInTLS(t *testing.T) {
+	t.Parallel()
+	cdn := httptest.NewTLSServer(http.NotFoundHandler())
+	defer cdn.Close()
+	for _, tt := range []struct {
+		address, name, prefix string
+		isAllowed             bool
+	}{
+		{"mirror.example:443", "Mirror.example", "", true},
+		{"mirror.example:443", "evil.example", "", false},
+		{"mirror.example:443", "", "", false},
+		{"mirror.example:443", "evil.example", "\x15\x03\x01\x00\x02\x01\x5a", false}, // a warning, which servers skip
+		{"mirror.example:6379", "", "", true},
+		{"mirror.example:6379", "evil.example", "", false},
+		{"192.0.2.1:443", "internal.example", "", true},
+	} {
+		company, _ := startCompanyProxy(t, cdn.Listener.Addr().String())
+		cfg := scriptConfig(t, "")
+		cfg.AllowHosts = []string{tt.address}
+		cfg.Environ = append(cfg.Environ, "https_proxy="+company)
+		h, err := newTestRunner(t, cfg)
+		require.NoError(t, err)
+		running := newTestTurn(t, h)
+		listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		p := proxy.New(h.launcher.destinations, running.authority())
+		p.Serve(t.Context(), listener)
+		t.Cleanup(p.Close)
+		conn, response := send(t, p, listener.Addr().String(), "CONNECT "+tt.address, "")
+		_, err = response.Discard(len("HTTP/1.1 200 OK\r\n\r\n"))
+		require.NoError(t, err)
+		io.WriteString(conn, tt.prefix)
+		err = tls.Client(conn, &tls.Config{ServerName: tt.name, InsecureSkipVerify: true}).HandshakeContext(t.Context())
+		require.Equal(t, tt.isAllowed, err == nil, "%v: %v", tt, err)
+		require.Equal(t, tt.isAllowed, len(running.activity.Steps()) == 0, tt)
+		conn.Close()
+	}
 }

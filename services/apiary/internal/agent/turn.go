@@ -110,6 +110,10 @@ func (t *turn) answer(ctx context.Context, first *slot) {
 		}
 		return t.run(ctx)
 	})
+	if errors.Is(err, acpclient.ErrYielded) { // during a pause
+		result = api.TurnResult{Text: t.transcript.Reply().Text, Yielded: true}
+		err = nil
+	}
 	cause := context.Cause(leaseCtx)
 	switch {
 	case ctx.Err() != nil:
@@ -217,12 +221,24 @@ func (t *turn) keepLease(ctx context.Context) error {
 			return errStopped
 		}
 		t.transcript.SetYield(order.Yield)
+		if order.Yield && order.Waiting {
+			t.yieldDuringApproval()
+		}
 		interval = t.tick(time.Since(renewed), order.Waiting)
 		renewed = time.Now()
 		t.reported.Store(renewal.Tokens)
 		close(done)
 	}
 	return ctx.Err()
+}
+
+// yieldDuringApproval gives way to a correction, which may withdraw what the turn has asked the owner for.
+func (t *turn) yieldDuringApproval() {
+	if t.held.Load() == nil { // the turn is paused
+		t.fail(acpclient.ErrYielded)
+		return
+	}
+	t.transcript.YieldDuringApproval(t.activity.RelayCalls())
 }
 
 func (t *turn) renewal() api.TurnRenewal {
@@ -265,7 +281,8 @@ func (t *turn) checkBudget(ctx context.Context) error {
 func (t *turn) authority() proxy.Turn {
 	l := t.launcher
 	return proxy.Turn{
-		Token: t.claim.Turn.Token, Grants: l.grants.For(t.claim.Turn), Branch: l.branchPrefix.Branch(t.claim.Turn),
+		Token: t.claim.Turn.Token, Repositories: repositoryNames(t.claim.Turn),
+		Grants: l.grants.For(t.claim.Turn), Branch: l.branchPrefix.Branch(t.claim.Turn),
 		MaxPushBytes: l.maxThreadBytes, AuthorizePush: t.authorizePush, CheckBudget: t.checkBudget, Fail: t.fail,
 		Secrets: l.secrets, Activity: t.activity, Log: t.log, Metrics: t.metrics.proxy,
 	}
@@ -274,13 +291,11 @@ func (t *turn) authority() proxy.Turn {
 // run works in a new container, with the thread's files. The result may be partial if there is an error.
 func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 	claimed := t.claim.Turn
-	thread := t.claim.Agent.String() + claimed.Conversation
-	dir, err := t.store.Open(ctx, thread, claimed.Asker, t.launcher.authority(claimed))
+	dir, err := t.openFiles(ctx)
 	if err != nil {
 		return api.TurnResult{}, fmt.Errorf("open the thread's directory: %w", err)
 	}
 	defer dir.Close()
-	dir.Asker = cmp.Or(claimed.Person, claimed.Asker) // a relay of 0.5.0 sends no Person
 	shared := t.describeFiles(dir)
 	authority := t.authority()
 	authority.BlockTypes = modelapi.NewBlockTypes(dir.BlockTypes)
@@ -313,7 +328,7 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 	}
 	t.addNote(w.checkout.ReplyNote)
 	err = t.converse(ctx, w, p, dir, message)
-	if err == nil || errors.Is(err, acpclient.ErrYielded) {
+	if err == nil || errors.Is(err, acpclient.ErrYielded) || errors.Is(err, errPaused) {
 		t.addNote(describeUnfinished(p.Unfinished(ctx, t.transcript)))
 	}
 	p.Stop()
@@ -322,7 +337,7 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 		dir.Session = ""
 		t.addNote("My next turn here will start a new session, with the same files.")
 	}
-	return t.collect(ctx, w.container, dir, err)
+	return t.collect(ctx, w, dir, err)
 }
 
 // converse opens the thread's session, and sends the prompt.
@@ -363,14 +378,13 @@ func describeUnfinished(commands []string) string {
 	if len(commands) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("These commands were still running when I finished, so they were stopped: `%.500s`.",
+	return fmt.Sprintf("These commands were still running when I finished or paused, so they were stopped: `%.500s`.",
 		strings.Join(commands, "`, `"))
 }
 
 // collect builds the reply and saves the files, after the program has exited. err is the program's failure.
-func (t *turn) collect(
-	ctx context.Context, c *container.Container, dir *threadstore.Dir, err error,
-) (api.TurnResult, error) {
+func (t *turn) collect(ctx context.Context, w *workspace, dir *threadstore.Dir, err error) (api.TurnResult, error) {
+	c := w.container
 	reply := t.transcript.Reply()
 	result := api.TurnResult{Text: reply.Text, Yielded: errors.Is(err, acpclient.ErrYielded)}
 	if result.Yielded {
@@ -389,6 +403,7 @@ func (t *turn) collect(
 	}
 	result.Text = strings.TrimSpace(result.Text + checkout.DescribePushes(ctx, c, t.activity.Pushes()))
 	dir.Unpushed = checkout.HasUnpushedWork(ctx, c)
+	t.recordUse(dir, w.proxy.FinishFetching())
 	saveErr := c.SaveTo(ctx, dir)
 	result.Text = strings.TrimSpace(result.Text + c.DescribeDeletions())
 	if saveErr != nil && !c.HasEnded() { // a full directory explains other failures

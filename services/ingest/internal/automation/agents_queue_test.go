@@ -217,7 +217,8 @@ func TestCorrection_WaitsUntilTheTurnYields(t *testing.T) {
 	require.Zero(t, next.renew(), "a colleague's prompt waits for the whole turn")
 }
 
-func TestCorrection_StopsATurnThatOnlyWaitsForAnApproval(t *testing.T) {
+// Only the harness knows whether a command is running besides the call that waits.
+func TestCorrection_LeavesATurnThatWaitsToItsHarness(t *testing.T) {
 	t.Parallel()
 	f := newAgentsFixture(t)
 	f.channel("alice", "shop", "open", "bob")
@@ -228,13 +229,7 @@ func TestCorrection_StopsATurnThatOnlyWaitsForAnApproval(t *testing.T) {
 	require.NoError(t, err)
 	f.MustSend("bob", nostr.KindChat, "shop", nostrtest.Tag("e", turn.Thread.String(), "", "reply"))
 	f.SettleAgents()
-
-	renewal := api.TurnRenewal{Turn: turn.ID}
-	renewal.Tools = []api.TurnStep{{Title: "test", Status: api.StepInProgress}, {Title: "deploy"}}
-	order, err := api.RenewTurn.Call(t.Context(), turn.runner, renewal)
-	require.NoError(t, err)
-	require.Equal(t, api.TurnOrder{Waiting: true, Yield: true}, order)
-	require.True(t, turn.renew().Stop)
+	require.Equal(t, api.TurnOrder{Waiting: true, Yield: true}, turn.renew())
 }
 
 func TestClaim_SaysWhetherTheAskerMayPush(t *testing.T) {
@@ -259,8 +254,41 @@ func TestClaim_TrustsNoRepositoryOfAnotherMember(t *testing.T) {
 			nostrtest.Tag(kind.RepositoryChannelTag, "general"))
 	}
 	trusted := map[string]bool{}
-	for _, r := range f.ask("bob", agent, "general").Repositories {
+	repositories := f.ask("bob", agent, "general").Repositories
+	for _, r := range repositories {
 		trusted[r.Name] = r.Trusted
 	}
 	require.Equal(t, want, trusted)
+	require.Equal(t, "carol", repositories[len(want)-1].Name, "a member's repositories must not crowd out the team's")
+}
+
+func TestNarrowTurn_RemovesSourcesAndAddsNone(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	for _, name := range []string{"general", "kept", "removed", "foreign"} {
+		f.channel("alice", name, "public")
+		f.MustSend("alice", nostr.KindGitRepository, "", nostrtest.Tag("d", name),
+			nostrtest.Tag(kind.RepositoryChannelTag, name))
+	}
+	turn := f.ask("alice", f.create("alice", api.AgentSettings{Name: "Helper"}, "general", "kept", "removed"), "general")
+	narrow := func(harness runningTurn, channels ...string) error {
+		sources := api.TurnSources{Turn: turn.ID, Channels: channels, Repositories: channels}
+		_, err := api.NarrowTurn.Call(t.Context(), harness.runner, sources)
+		return err
+	}
+	stranger := f.ask("alice", f.create("alice", api.AgentSettings{Name: "Other"}, "general"), "general")
+	require.Error(t, narrow(stranger))
+	require.NoError(t, narrow(turn, "kept", "foreign"))
+	require.NoError(t, narrow(turn, "kept", "removed"))
+
+	model, err := f.Bearer(turn.Token)
+	require.NoError(t, err)
+	for name, isReadable := range map[string]bool{"general": false, "kept": true, "removed": false, "foreign": false} {
+		_, err := api.RequestPushApproval.Call(t.Context(), model, api.PushApprovalRequest{Repository: name})
+		require.Equal(t, isReadable, err == nil, "%s: %v", name, err)
+	}
+	f.MustSend("alice", nostr.KindEditMetadata, "removed", nostrtest.Tag("private"))
+	require.False(t, turn.renew().Stop, "the turn no longer depends on that channel")
+	f.MustSend("alice", nostr.KindEditMetadata, "kept", nostrtest.Tag("private"))
+	require.True(t, turn.renew().Stop)
 }

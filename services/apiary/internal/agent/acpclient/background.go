@@ -99,15 +99,16 @@ func (p *Process) AwaitBackground(ctx context.Context, t *Transcript) error {
 }
 
 // Unfinished describes the commands that Stop will kill. The texts are masked, and safe in Markdown code.
+// It works even if ctx is canceled.
 func (p *Process) Unfinished(ctx context.Context, t *Transcript) []string {
-	ctx, cancel := context.WithTimeout(ctx, gracePeriod)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gracePeriod)
 	defer cancel()
 	orphans, _ := p.helper.Orphans(ctx) // saving the files reports a broken container
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	commands := slices.Clone(t.background.tasks)
 	for _, c := range t.tools {
-		if c.isRunning() && c.status == acp.ToolCallStatusInProgress {
+		if c.isRunning() && !c.isAsking && c.status == acp.ToolCallStatusInProgress {
 			commands = append(commands, c.title)
 		}
 	}

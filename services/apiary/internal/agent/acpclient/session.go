@@ -106,15 +106,15 @@ func (s *session) decide(ctx context.Context, request acp.RequestPermissionReque
 	option := func(want acp.PermissionOptionKind) int {
 		return slices.IndexFunc(request.Options, func(o acp.PermissionOption) bool { return o.Kind == want })
 	}
-	tool := t.describe(request.ToolCall)
+	tool := t.beginAsking(request.ToolCall)
 	i := option(acp.PermissionOptionKindAllowOnce)
 	err := errors.New("the program did not offer to allow this call alone")
 	if i >= 0 {
-		err = t.Permit(tool.approvalRequest())
+		err = t.ask(tool.approvalRequest())
 	}
+	t.endAsking(tool.id, err)
 	if err != nil {
 		s.log.InfoContext(ctx, "tool call refused", slog.String("tool", tool.title), slog.Any("reason", err))
-		t.refuse(tool.id, err)
 		i = option(acp.PermissionOptionKindRejectOnce)
 	}
 	if i < 0 || errors.Is(err, context.Canceled) {

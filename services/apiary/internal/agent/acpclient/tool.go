@@ -27,6 +27,8 @@ type toolCall struct {
 	title, arguments, output string
 	// refusal is the harness's reason for not allowing the call.
 	refusal string
+	// isAsking is true while the program waits for the permission to make the call.
+	isAsking bool
 	// isAbandoned is true if the call was made in a container that is gone.
 	isAbandoned bool
 }

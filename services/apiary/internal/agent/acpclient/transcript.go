@@ -2,6 +2,9 @@ package acpclient
 
 import (
 	"cmp"
+	"context"
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -13,13 +16,15 @@ import (
 )
 
 const (
-
 	// maxSteps is the number of tool calls in a turn's record.
 	maxSteps = 100
 )
 
 // maxImages is one more than a reply can have, so that the caller notices an excess.
 const maxImages = 11
+
+// modeUpdate matches the text with which Gemini CLI reports its mode. The text is not meant for people.
+var modeUpdate = regexp.MustCompile(`^\[MODE_UPDATE] \w+$`)
 
 // Transcript collects a program's output during one turn. It is safe for concurrent use.
 type Transcript struct {
@@ -38,6 +43,8 @@ type Transcript struct {
 	// yield is called at the next boundary between tool calls, if mustYield is true.
 	yield     func()
 	mustYield bool
+	// withdrawn is closed if the prompt has yielded without waiting for the decisions that it requested.
+	withdrawn chan struct{}
 }
 
 func (t *Transcript) apply(u acp.SessionUpdate) {
@@ -46,7 +53,7 @@ func (t *Transcript) apply(u acp.SessionUpdate) {
 	switch {
 	case u.AgentMessageChunk != nil:
 		content := u.AgentMessageChunk.Content
-		if content.Text != nil {
+		if content.Text != nil && !modeUpdate.MatchString(content.Text.Text) {
 			t.messages.add(u.AgentMessageChunk.MessageId, content.Text.Text)
 		}
 		if content.Image != nil && len(t.images) < maxImages {
@@ -88,6 +95,7 @@ func (t *Transcript) begin(yield func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.yield = yield
+	t.withdrawn = make(chan struct{})
 	t.background = background{}
 	for i := range t.tools {
 		t.tools[i].isAbandoned = true
@@ -100,6 +108,28 @@ func (t *Transcript) SetYield(mustYield bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mustYield = mustYield
+}
+
+// YieldDuringApproval cancels the prompt at once, if the program is only waiting for approvals. relayCalls is the
+// number of its calls that are running at the relay, which an interruption cannot harm.
+func (t *Transcript) YieldDuringApproval(relayCalls int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var asking, running int
+	for _, c := range t.tools {
+		switch {
+		case c.isAsking:
+			asking++
+		case c.isRunning():
+			running++
+		}
+	}
+	if t.yield == nil || asking+relayCalls == 0 || running > relayCalls || len(t.background.tasks) > 0 {
+		return
+	}
+	t.yield()
+	t.yield = nil
+	close(t.withdrawn)
 }
 
 // EndMessage makes the program's next text start a new message.
@@ -124,20 +154,43 @@ func (t *Transcript) tool(id acp.ToolCallId) *toolCall {
 	return &t.tools[len(t.tools)-1]
 }
 
-// describe returns everything that is known about the call in a permission request.
-func (t *Transcript) describe(update acp.ToolCallUpdate) toolCall {
+// beginAsking returns everything that is known about the call in a permission request. The caller must
+// call endAsking.
+func (t *Transcript) beginAsking(update acp.ToolCallUpdate) toolCall {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := t.tool(update.ToolCallId)
 	c.patch(update, t.Secrets)
 	c.title = cmp.Or(c.title, "Unnamed tool")
+	c.isAsking = true
 	return *c
 }
 
-func (t *Transcript) refuse(id acp.ToolCallId, reason error) {
+// ask returns the result of Permit, or context.Canceled if the prompt yields first. ACP requires a response to
+// every pending request of a canceled prompt.
+func (t *Transcript) ask(request api.ToolApprovalRequest) error {
+	t.mu.Lock()
+	withdrawn := t.withdrawn
+	t.mu.Unlock()
+	decided := make(chan error, 1)
+	go func() { decided <- t.Permit(request) }()
+	select {
+	case err := <-decided:
+		return err
+	case <-withdrawn:
+		return fmt.Errorf("a newer message arrived before the decision: %w", context.Canceled)
+	}
+}
+
+// endAsking records a decision. refusal is nil if the call may proceed.
+func (t *Transcript) endAsking(id acp.ToolCallId, refusal error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.tool(id).refusal = reason.Error()
+	c := t.tool(id)
+	c.isAsking = false
+	if refusal != nil {
+		c.refusal = refusal.Error()
+	}
 }
 
 // Progress returns the plan, the tool calls and the messages so far. The caller must trim the result.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"log/slog"
 	"runtime"
@@ -38,6 +39,7 @@ func TestTranscript_RepliesWithOnlyTheFinalText(t *testing.T) {
 	var w Transcript
 	w.apply(acp.UpdateAgentMessageText("Let me run the tests."))
 	w.apply(acp.StartToolCall("1", "make test"))
+	w.apply(acp.UpdateAgentMessageText("[MODE_UPDATE] plan"))
 	w.apply(acp.UpdateAgentMessageText("They "))
 	w.apply(acp.UpdateAgentMessageText("pass."))
 	result := w.Reply()
@@ -71,6 +73,43 @@ func TestTranscript_YieldsOnlyBetweenToolCalls(t *testing.T) {
 	require.Zero(t, yields)
 	complete("2")
 	require.Equal(t, 1, yields)
+}
+
+func TestTranscript_YieldsDuringAnApprovalOnlyIfNothingRuns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := &Transcript{Permit: func(api.ToolApprovalRequest) error {
+			<-t.Context().Done()
+			return t.Context().Err()
+		}}
+		yields := 0
+		w.begin(func() { yields++ })
+		w.YieldDuringApproval(0)
+		require.Zero(t, yields, "the program is not waiting")
+
+		s := &session{log: slog.New(slog.DiscardHandler)}
+		s.transcript.Store(w)
+		outcome := make(chan acp.RequestPermissionOutcome, 1)
+		go func() {
+			outcome <- s.decide(t.Context(), acp.RequestPermissionRequest{
+				ToolCall: acp.ToolCallUpdate{ToolCallId: "deploy"},
+				Options:  []acp.PermissionOption{{Kind: acp.PermissionOptionKindAllowOnce}},
+			})
+		}()
+		synctest.Wait()
+		const tasks = `{"message":{"subtype":"background_tasks_changed","tasks":[%s]}}`
+		w.applyClaudeMessage(fmt.Appendf(nil, tasks, `{"description":"make test"}`))
+		w.YieldDuringApproval(0)
+		require.Zero(t, yields, "a background task is running")
+		w.applyClaudeMessage(fmt.Appendf(nil, tasks, ""))
+		w.apply(acp.StartToolCall("1", "make test, or a call that the relay holds"))
+		w.YieldDuringApproval(0)
+		require.Zero(t, yields, "a command is running")
+
+		w.YieldDuringApproval(1)
+		require.Equal(t, 1, yields)
+		require.Nil(t, (<-outcome).Selected, "the program must not wait for the decision")
+	})
 }
 
 func TestAwaitBackground_WaitsForTheReportButNotForAServer(t *testing.T) {
@@ -200,7 +239,7 @@ func TestTranscript_MasksEveryReport(t *testing.T) {
 	w.apply(acp.UpdateAgentMessageText("The token is " + testSecret))
 
 	requireHidden(t, w.Progress().Trim())
-	card := w.describe(acp.ToolCallUpdate{ToolCallId: "1"})
+	card := w.beginAsking(acp.ToolCallUpdate{ToolCallId: "1"})
 	requireHidden(t, []string{card.title, card.arguments, card.output})
 	result := w.Reply()
 	require.Equal(t, "The token is ***", result.Text)

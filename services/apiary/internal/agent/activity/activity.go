@@ -72,6 +72,7 @@ type Log struct {
 	pushes       []Push
 	pushAttempts int
 	apiRequests  int
+	relayCalls   int
 	tokens       Tokens
 }
 
@@ -167,6 +168,25 @@ func (l *Log) CountAPIRequest() int {
 	defer l.mu.Unlock()
 	l.apiRequests++
 	return l.apiRequests
+}
+
+// BeginRelayCall counts a call of one of the relay's tools as running, until done is called.
+func (l *Log) BeginRelayCall() (done func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.relayCalls++
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.relayCalls--
+	}
+}
+
+// RelayCalls returns the number of running calls of the relay's tools. Such a call can wait for an approval.
+func (l *Log) RelayCalls() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.relayCalls
 }
 
 // AddPush records an accepted push. It replaces an earlier push to the same repository.

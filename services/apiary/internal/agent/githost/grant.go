@@ -14,8 +14,7 @@ import (
 
 const (
 	// TokenVariablePrefix starts the name of the variable that holds a host's token, such as
-	// GIT_TOKEN_GITHUB_COM. The name includes the host, so that a mistyped URL usually finds no
-	// token. Hosts that differ only in dots and hyphens share a name.
+	// GIT_TOKEN_GITHUB_COM. The name includes the host, so that a mistyped URL finds no token.
 	TokenVariablePrefix = "GIT_TOKEN_"
 	// defaultUser is the user name that GitHub expects with an app's token. GitLab and Gitea accept
 	// any name.
@@ -41,9 +40,10 @@ type Grant struct {
 	User, Token string
 }
 
-// TokenVariable returns the name of the variable that holds the server's token.
+// TokenVariable returns the name of the variable that holds the server's token. A dot becomes one
+// underscore and a hyphen becomes two, so git.acme.com and git-acme.com have different variables.
 func (s Server) TokenVariable() string {
-	return TokenVariablePrefix + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(s.Hostname()))
+	return TokenVariablePrefix + strings.ToUpper(strings.NewReplacer(".", "_", "-", "__").Replace(s.Hostname()))
 }
 
 // Grants lists grants in the owner's order.

@@ -151,7 +151,8 @@ func (c *Client) Kill(ctx context.Context) error {
 }
 
 // Orphans returns the names of the turn's running processes whose parent has exited, such as a command that
-// a shell has started with "&". It returns none on a system without /proc.
+// a shell has started with "&". In a container, it also returns the commands that the program itself keeps
+// in the background. It returns none on a system without /proc.
 func (c *Client) Orphans(ctx context.Context) ([]string, error) {
 	out, err := c.do(ctx, request{Op: opOrphans}, nil)
 	return out.Orphans, err

@@ -102,9 +102,10 @@ func (p *program) kill() {
 
 // orphans implements Client.Orphans. See proc_pid_stat(5).
 func (p *program) orphans() (names []string) {
-	type process struct{ name, parent string }
+	type process struct{ name, parent, session string }
 	own := strconv.Itoa(p.pid)
 	ofTurn := map[string]process{}
+	isParent := map[string]bool{}
 	paths, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is valid
 	for _, path := range paths {
 		stat, _ := os.ReadFile(path) //nolint:gosec // the process may have exited
@@ -113,12 +114,15 @@ func (p *program) orphans() (names []string) {
 			continue
 		}
 		if p.target == -1 || match[5] == own {
-			ofTurn[match[1]] = process{name: match[2], parent: match[4]}
+			ofTurn[match[1]] = process{name: match[2], parent: match[4], session: match[5]}
+			isParent[match[4]] = true
 		}
 	}
 	for pid, running := range ofTurn {
 		_, hasParent := ofTurn[running.parent]
-		if !hasParent && pid != own && running.name != "git" { // Git detaches its own maintenance
+		// A program starts each command in a new session, unlike its MCP servers. An idle shell is no command.
+		isCommand := running.session != own && !isParent[pid] && running.name != "bash" && running.name != "sh"
+		if (!hasParent || isCommand) && pid != own && running.name != "git" { // Git detaches its own maintenance
 			names = append(names, running.name)
 		}
 	}

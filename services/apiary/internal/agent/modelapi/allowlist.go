@@ -44,11 +44,11 @@ var (
 	// fileSource is the content of an image or a document.
 	fileSource = &schema{text: plain.text, fields: map[string]*schema{"data": prose}, faultyField: findAddressAsData}
 
-	// modelName allows every name except the names that are known to make a provider search the
-	// web, or make a gateway use another server. An object in its place may contain only
+	// modelName allows the providers' standard models. Behind a gateway, any other name can select a
+	// model that searches the web, or another server. An object in its place may contain only
 	// fallbackFields, because a gateway merges that object into the top level.
 	modelName = &schema{rest: external, text: func(name string) bool {
-		return len(name) <= maxNameBytes && !searchModel.MatchString(name)
+		return len(name) <= maxNameBytes && standardModel.MatchString(name) && !strings.Contains(name, "search")
 	}}
 
 	// conversationPart is a text, or the parts of a conversation.
@@ -105,7 +105,8 @@ func findAddressAsData(texts map[string]string) string {
 }
 
 var (
-	searchModel = regexp.MustCompile(`(?i)-search-(preview|api)|:online|://`)
+	// standardModel matches the model families of Anthropic, OpenAI and Google, which the programs select by default.
+	standardModel = regexp.MustCompile(`^(claude|(chat)?gpt|codex|o\d|gemini|gemma)[a-z\d.-]*(@\d+)?$`)
 	// addressStart matches the URLs without "://" that lenient parsers accept.
 	addressStart = regexp.MustCompile(`(?i)^((https?|wss?|ftp|file):|(//)?[\w-]+(\.[\w-]+)+(:\d+)?[/?])`)
 )

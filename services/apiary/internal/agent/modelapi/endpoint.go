@@ -7,6 +7,7 @@ package modelapi
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -144,5 +145,14 @@ func readEndpoint(p Provider, env map[string]string) (e Endpoint, err error) {
 	if key := strings.TrimSpace(env[e.KeySource]); key != "" {
 		e.Secrets = append(e.Secrets, key) // even a key that is too short for With
 	}
+	if hasCredentials := len(e.Headers) > 1; hasCredentials && e.URL.Scheme == "http" && !isLocal(e.URL.Hostname()) {
+		return e, fmt.Errorf("%s must use HTTPS, or the key would cross the network unencrypted; if the server needs "+
+			"no key, unset %s and %s", p.URLVariable, e.KeySource, p.headersVariable)
+	}
 	return e, nil
+}
+
+// isLocal reports whether host is this machine, or a Service in the same Kubernetes cluster.
+func isLocal(host string) bool {
+	return host == "localhost" || net.ParseIP(host).IsLoopback() || strings.HasSuffix(host, ".svc.cluster.local")
 }

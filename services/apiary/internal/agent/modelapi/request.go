@@ -70,8 +70,8 @@ func FilterHeaders(header http.Header) {
 
 // Policy holds the owner's additions to the allowlist. The zero value adds nothing.
 type Policy struct {
-	// Model is allowed as a model's name, even if the allowlist would refuse it.
-	Model string
+	// Models are allowed in addition to the providers' standard models, with or without their prefixes.
+	Models []string
 	// AllowProviderTools lets a request name the provider's own tools, and URLs for it to fetch.
 	AllowProviderTools bool
 	// AllowFields names additional top-level fields, which can have any value.
@@ -112,6 +112,9 @@ func (e *UnlistedError) Error() string {
 	if e.isUnknown {
 		return part + " is unknown"
 	}
+	if e.value != "" && e.path[0] == "model" {
+		return part + " is not a model that the agent's owner has named, and could use the provider's tools"
+	}
 	return part + " could use the provider's tools or data"
 }
 
@@ -123,8 +126,8 @@ func (e *UnlistedError) IsInConversation() bool {
 // requestChecker reads a request to a model once. Its time and memory are proportional to the request's size.
 type requestChecker struct {
 	*json.Decoder
-	// ownersModel is always allowed, with or without its provider prefix.
-	ownersModel string
+	// ownersModels is Policy.Models.
+	ownersModels []string
 	// anyModel allows every model name. A fallback is still limited to fallbackFields.
 	anyModel bool
 	produced *BlockTypes
@@ -134,14 +137,17 @@ type requestChecker struct {
 }
 
 func (r *requestChecker) ownerAllows(name string) bool {
-	return r.anyModel || strings.HasSuffix("/"+r.ownersModel, "/"+name)
+	return r.anyModel || slices.ContainsFunc(r.ownersModels, func(own string) bool {
+		prefix, ok := strings.CutSuffix(own, name)
+		return ok && (prefix == "" || strings.HasSuffix(prefix, "/"))
+	})
 }
 
 // checkFields returns an error unless every part of the request is listed. An unlisted part could make
 // the provider or a gateway connect to another host, or use data that others stored under the same key.
 func (p Policy) checkFields(ctx context.Context, path string, body []byte, produced *BlockTypes) error {
 	r := &requestChecker{
-		Decoder: json.NewDecoder(bytes.NewReader(body)), ownersModel: p.Model, anyModel: p.AllowProviderTools,
+		Decoder: json.NewDecoder(bytes.NewReader(body)), ownersModels: p.Models, anyModel: p.AllowProviderTools,
 		produced: produced,
 	}
 	r.UseNumber()

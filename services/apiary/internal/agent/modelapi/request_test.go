@@ -49,3 +49,20 @@ func FuzzModelResponse(f *testing.F) {
 		require.GreaterOrEqual(t, min(call.charged.Input, call.charged.Output), int64(0))
 	})
 }
+
+func TestReadEndpoints_SendsNoCredentialUnencrypted(t *testing.T) {
+	t.Parallel()
+	for url, isAllowed := range map[string]bool{
+		"https://gateway.example": true, "http://localhost:8080": true, "http://[::1]:8080": true,
+		"http://litellm.ai.svc.cluster.local:4000": true, "http://gateway.example": false, "http://10.0.0.5": false,
+		"http://localhost.example": false,
+	} {
+		read := func(name, value string) error {
+			_, err := ReadEndpoints(Providers, map[string]string{"OPENAI_BASE_URL": url, name: value}, false)
+			return err
+		}
+		require.NoError(t, read("", ""), "a server that needs no key")
+		require.Equal(t, isAllowed, read("OPENAI_API_KEY", "k") == nil, url)
+		require.Equal(t, isAllowed, read("OPENAI_CUSTOM_HEADERS", "X-Key: k") == nil, url)
+	}
+}

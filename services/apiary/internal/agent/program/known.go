@@ -44,6 +44,8 @@ func configureClaude(l *launch) {
 			"additionalDirectories": []string{l.path(helper.WorkDir)},
 		},
 		"skipWebFetchPreflight": true, // otherwise WebFetch first asks api.anthropic.com about the host
+		// Otherwise plan mode asks the model's server to approve calls, and warns the thread if a gateway cannot.
+		"useAutoModeDuringPlan": false,
 	})
 }
 
@@ -108,9 +110,22 @@ func configureGemini(l *launch) {
 	}
 	if l.owner.Asks { // Gemini CLI then starts no other server
 		settings["mcp"] = object{"allowed": []string{MCPName}}
+	} else {
+		l.Files[helper.HomeDir+"/.gemini/policies/apiary.toml"] = geminiPolicy
 	}
 	l.Files[helper.HomeDir+"/.gemini/settings.json"] = encode(settings)
 }
+
+// geminiPolicy allows every tool outside plan mode. Over ACP, Gemini CLI cannot ask about a subagent or a
+// subagent's calls, and denies them instead.
+const geminiPolicy = `[[rule]]
+toolName = "*"
+decision = "allow"
+priority = 0
+allowRedirection = true
+allowCommandSubstitution = true
+modes = ["default", "autoEdit"]
+`
 
 func configureOpenCode(l *launch) {
 	providers := object{}

@@ -23,6 +23,23 @@ func ModelSettings(env map[string]string) map[string]string {
 	return settings
 }
 
+var (
+	// modelVariable matches the variables that can name a model, and modelWord matches a name in their values.
+	modelVariable = regexp.MustCompile(`MODEL|^(CODEX_CONFIG|OPENCODE_CONFIG_CONTENT)$`)
+	modelWord     = regexp.MustCompile(`[\w./:@+-]+`)
+)
+
+// ModelNames returns the words in a program's environment that can be the name of a model. For example,
+// MODELS=small,team/large names two models.
+func ModelNames(env map[string]string) (names []string) {
+	for variable, value := range env {
+		if modelVariable.MatchString(variable) {
+			names = append(names, modelWord.FindAllString(value, -1)...)
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return strings.Contains(name, "://") })
+}
+
 // Settings holds the owner's choices, which are the same for every turn.
 type Settings struct {
 	// Asks is true if the program's own tools need the owner's approval.

@@ -21,6 +21,7 @@ func startEcho(t *testing.T) *Proxy {
 		body, _ := io.ReadAll(r.Body)
 		w.Write(body)
 	})
+	p.AllowModels([]string{"local"})
 	return p
 }
 
@@ -84,7 +85,7 @@ func TestProxy_RefusesDisguisedServersAndReferences(t *testing.T) {
 		require.Equal(t, http.StatusBadRequest, post(p, tt[0], p.secret, tt[1]).Code, tt)
 	}
 	for _, tt := range [][2]string{
-		{messagesPath, `{"fallbacks":[{"model":"claude","max_tokens":1},"other"]}`},
+		{messagesPath, `{"fallbacks":[{"model":"claude","max_tokens":1},"local"]}`},
 		{messagesPath, part(`{"type":"document","source":{"data":"see https://a.b/","type":"text"}}`)},
 		{chatPath, part(`{"file":{"file_data":"JVBE/+=="}},{"file":{"file_data":"data:application/pdf;base64,JVBE"}}`)},
 		{responsePath, `{"input":[{"role":"assistant","content":[],"id":"msg_1"}]}`},
@@ -180,19 +181,27 @@ func TestProxy_PassesTheProgramsOwnToolsAndFiles(t *testing.T) {
 	}
 }
 
-func TestProxy_PassesAnyModelsName(t *testing.T) {
+func TestProxy_PassesOnlyStandardModelsAndTheOwners(t *testing.T) {
 	t.Parallel()
-	p := startEcho(t)
-	for _, name := range []string{
-		"NousResearch/Hermes-3-Llama-3.1-8B", "hf.co/unsloth/Qwen3:Q4_K_M", "team-search-model", "claude@20250805",
+	for name, isStandard := range map[string]bool{
+		"claude-sonnet-4-5@20250929": true, "gpt-5.4-nano": true, "o3": true, "gemini-2.5-pro": true,
+		"perplexity/sonar": false, "sonar-pro": false, "groq/compound": false, "openrouter/auto": false,
+		"o3-deep-research": false, "gpt-5-search-api": false, "gpt-5@preset/web": false, "gpt-5:online": false,
+		"NousResearch/Hermes-3-Llama-3.1-8B": false, "hf.co/unsloth/Qwen3:Q4_K_M": false,
 	} {
-		for _, path := range []string{messagesPath, responsePath, chatPath} {
-			require.Equal(t, http.StatusOK, post(p, path, p.secret, `{"model":"`+name+`"}`).Code, name)
+		p := startEcho(t)
+		check := func(isAllowed bool) {
+			for path, body := range map[string]string{
+				messagesPath: `{"fallbacks":["` + name + `"]}`, responsePath: `{"model":"` + name + `"}`,
+				chatPath: `{"model":"` + name + `"}`, "/google/v1beta/models/" + name + ":generateContent": `{}`,
+			} {
+				require.Equal(t, isAllowed, post(p, path, p.secret, body).Code == http.StatusOK, "%s at %s", name, path)
+			}
 		}
-		require.Equal(t, http.StatusOK, post(p, "/google/v1beta/models/"+name+":generateContent", p.secret, `{}`).Code)
+		check(isStandard)
+		p.AllowModels([]string{"compatible/" + name})
+		check(true)
 	}
-	p.to.ModelPolicy.Model = "openai/gpt-search-preview"
-	require.Equal(t, http.StatusOK, post(p, chatPath, p.secret, `{"model":"gpt-search-preview"}`).Code)
 }
 
 // Work that grows faster than its input also allocates, and unlike time, allocation does not depend on the

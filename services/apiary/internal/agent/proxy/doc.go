@@ -16,6 +16,8 @@
 //	                          has Grant.API
 //	POST /PROVIDER/...        Destinations.Models        Endpoint.Headers         callModel
 //
+// A tunnel also checks the server name in a TLS handshake (checkServerName).
+//
 // Connections to all of these except the relay pass through the owner's HTTPS_PROXY, if it applies.
 // Egress adds the password of that proxy. The runner credential never enters this package.
 //

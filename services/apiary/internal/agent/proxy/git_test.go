@@ -269,6 +269,13 @@ func TestParseGrants_AcceptsOnlyAPlainURLAndAFingerprint(t *testing.T) {
 	}
 }
 
+func TestParseGrants_GivesATokenOnlyToItsOwnHost(t *testing.T) {
+	t.Parallel()
+	env := map[string]string{"GIT_TOKEN_GIT_ACME_COM": "token"}
+	_, err := githost.ParseGrants([]string{"https://git-acme.com/shop=" + testChannel}, env)
+	require.ErrorContains(t, err, "set GIT_TOKEN_GIT__ACME_COM")
+}
+
 // Whatever the request line, the result must be a granted repository, or one that gets no token.
 func FuzzFindGrant(f *testing.F) {
 	f.Add("GET", "/acme/shop.git/info/refs?service=git-upload-pack")

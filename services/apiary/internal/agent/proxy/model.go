@@ -66,6 +66,13 @@ func (p *Proxy) serveModel(e modelapi.Endpoint) http.HandlerFunc {
 	}
 }
 
+// AllowModels sets the names of the models that the owner has chosen. See modelapi.Policy.
+func (p *Proxy) AllowModels(names []string) {
+	p.reading.Lock()
+	defer p.reading.Unlock()
+	p.to.ModelPolicy.Models = names
+}
+
 // readInference reads and checks one request at a time, so that a turn occupies at most one CPU with checks.
 func (p *Proxy) readInference(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	p.reading.Lock()

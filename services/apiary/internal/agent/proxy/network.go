@@ -112,7 +112,7 @@ func (p *Proxy) serveTunnel(w http.ResponseWriter, r *http.Request) {
 	}
 	defer context.AfterFunc(p.ctx, func() { remote.Close() })() //nolint:contextcheck // a tunnel outlasts its request
 	fmt.Fprint(local, "HTTP/1.1 200 OK\r\n\r\n")
-	helper.Splice(local, buffered, remote)
+	helper.Splice(local, p.checkServerName(address, local, buffered.Reader), remote) //nolint:contextcheck // as above
 }
 
 // refuseHost gives no advice, because the program chooses the name, and any allowed host can receive data.

@@ -109,6 +109,15 @@ func TestProxy_ReportsTheRelaysRefusalOfARepository(t *testing.T) {
 		p.turn.Activity.Steps()[0].Title)
 }
 
+func TestProxy_KnowsWhichRepositoriesWereNotRequested(t *testing.T) {
+	t.Parallel()
+	p := startRelay(t, func(http.ResponseWriter, *http.Request) {})
+	p.unused = []string{"Shop", "payroll"}
+	post(p, "/git/owner/shop.git/git-upload-pack", p.secret, "")
+	require.Equal(t, []string{"payroll"}, p.FinishFetching())
+	require.Equal(t, http.StatusForbidden, post(p, "/git/owner/payroll/git-upload-pack", p.secret, "").Code)
+}
+
 var discard = slog.New(slog.DiscardHandler)
 
 type transportFunc func(*http.Request) (*http.Response, error)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httputil"
+	"slices"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -22,6 +23,10 @@ func (p *Proxy) toRelay() *httputil.ReverseProxy {
 // serveRelayGit forwards a Git request, and reports it if the relay refuses the repository. The relay
 // refuses a single ref with status 200, and Git prints that refusal itself.
 func (p *Proxy) serveRelayGit(w http.ResponseWriter, r *http.Request) {
+	if !p.recordUse(r.URL.Path) {
+		p.refuse(w, r, http.StatusForbidden, "the turn is over")
+		return
+	}
 	relay := p.toRelay()
 	relay.ModifyResponse = func(response *http.Response) error { //nolint:contextcheck // it uses the request's context
 		status := response.StatusCode
@@ -36,12 +41,36 @@ func (p *Proxy) serveRelayGit(w http.ResponseWriter, r *http.Request) {
 	relay.ServeHTTP(w, r)
 }
 
+// recordUse marks every repository whose name starts any segment of path, so the result does not depend on
+// how the relay reads the path. It returns false after FinishFetching.
+func (p *Proxy) recordUse(path string) bool {
+	path = strings.ToLower(path)
+	p.unusedMu.Lock()
+	defer p.unusedMu.Unlock()
+	p.unused = slices.DeleteFunc(p.unused, func(name string) bool {
+		return strings.Contains(path, "/"+strings.ToLower(name))
+	})
+	return !p.hasFinishedFetching
+}
+
+// FinishFetching returns the entries of Turn.Repositories from which the container has read nothing. The proxy
+// then refuses Git requests for the relay, because the scripts that save the files can run a program's commands.
+func (p *Proxy) FinishFetching() (unused []string) {
+	p.unusedMu.Lock()
+	defer p.unusedMu.Unlock()
+	p.hasFinishedFetching = true
+	return slices.Clone(p.unused)
+}
+
 // serveMCP forwards a call of the workspace's tools, after masking it.
 func (p *Proxy) serveMCP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, int64(api.CallMCP.MaxBody)))
 	if err != nil {
 		p.refuse(w, r, http.StatusRequestEntityTooLarge, err.Error())
 		return
+	}
+	if r.Method == http.MethodPost {
+		defer p.turn.Activity.BeginRelayCall()()
 	}
 	setBody(r, []byte(p.turn.Secrets.Apply(string(body))))
 	relay := p.toRelay()

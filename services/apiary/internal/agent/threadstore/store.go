@@ -52,8 +52,11 @@ type State struct {
 	Session string `json:"session,omitempty"`
 	// Prompt is the ID of the latest message that the session has received.
 	Prompt nostr.ID `json:"prompt,omitzero"`
-	// Authority is the sorted argument of Open for the turns that wrote the files.
+	// Authority is the sorted argument of Open for the latest of the turns that wrote the files.
 	Authority []string `json:"authority"`
+	// Unused lists the entries of Authority that none of those turns has used, so that the files hold nothing from
+	// them. The caller maintains the list, which can omit entries.
+	Unused []string `json:"unused,omitempty"`
 	// Unpushed is true if the latest turn left commits or changes that it had not pushed. A container
 	// reports it, so it can be false even then.
 	Unpushed bool `json:"unpushed,omitempty"`
@@ -82,14 +85,33 @@ type Dir struct {
 	used time.Time
 }
 
+// Accepts reports whether a turn with the given authority may receive the files. With more authority, a
+// command that an earlier turn planted would gain the new right. With less, the program could repeat what
+// it may no longer read, unless it never used the missing entries.
+func (s State) Accepts(authority []string) bool {
+	isGained := func(entry string) bool { return !slices.Contains(s.Authority, entry) }
+	isLost := func(entry string) bool {
+		return !slices.Contains(authority, entry) && !slices.Contains(s.Unused, entry)
+	}
+	return !slices.ContainsFunc(authority, isGained) && !slices.ContainsFunc(s.Authority, isLost)
+}
+
+func (s Store) path(thread, asker string) string {
+	name := fmt.Sprintf("%s%.10x-%.16x", threadPrefix, sha256.Sum256([]byte(thread)), sha256.Sum256([]byte(asker)))
+	return filepath.Join(string(s), name)
+}
+
+// Peek returns the state of an asker's files in a thread without locking them, or the zero State.
+func (s Store) Peek(thread, asker string) State {
+	state, _ := readState(s.path(thread, asker))
+	return state
+}
+
 // Open waits for the lock on an asker's directory in a thread, and creates the directory if necessary.
-//
-// authority lists everything that the turn can read, reach or do. Open deletes the files unless they were
-// written with the same authority. With less, the program could repeat what it may no longer read. With
-// more, a command that an earlier turn planted would gain the new right.
-func (s Store) Open(ctx context.Context, thread string, asker nostr.PubKey, authority []string) (*Dir, error) {
-	name := fmt.Sprintf("%s%.10x-%.16x", threadPrefix, sha256.Sum256([]byte(thread)), sha256.Sum256(asker[:]))
-	path := filepath.Join(string(s), name)
+// authority lists everything that the turn can read, reach or do. Open deletes the files unless
+// State.Accepts allows that authority.
+func (s Store) Open(ctx context.Context, thread, asker string, authority []string) (*Dir, error) {
+	path := s.path(thread, asker)
 	d, err := lockDir(path)
 	for errors.Is(err, errInUse) && lifecycle.Sleep(ctx, lockInterval) {
 		d, err = lockDir(path)
@@ -138,7 +160,7 @@ func readState(dir string) (state State, used time.Time) {
 }
 
 func (d *Dir) prepare(authority []string) error {
-	if d.used.IsZero() || !slices.Equal(d.Authority, authority) {
+	if d.used.IsZero() || !d.Accepts(authority) {
 		if d.Bytes > 0 {
 			d.Discarded = new(d.State)
 		}

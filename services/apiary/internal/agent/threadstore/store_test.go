@@ -32,7 +32,7 @@ func TestStore_KeepsFilesOnlyForTheSameAuthority(t *testing.T) {
 func TestStore_KeepsAskersApart(t *testing.T) {
 	t.Parallel()
 	s := Store(t.TempDir())
-	mal, err := s.Open(t.Context(), "a", nostr.PubKey{1}, nil)
+	mal, err := s.Open(t.Context(), "a", "mal", nil)
 	require.NoError(t, err)
 	mal.Unpushed = true
 	saveText(t, mal, "a hook")
@@ -66,7 +66,7 @@ func TestStore_GivesADirectoryToOneTurn(t *testing.T) {
 	openThread(t, s, "a")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := s.Open(ctx, "a", nostr.PubKey{}, nil)
+	_, err := s.Open(ctx, "a", "", nil)
 	require.ErrorIs(t, err, errInUse)
 }
 
@@ -114,7 +114,7 @@ func TestSweep_TakesRoomFromTheAskerWhoHasMost(t *testing.T) {
 
 func openThread(t *testing.T, s Store, key string, authority ...string) *Dir {
 	t.Helper()
-	dir, err := s.Open(t.Context(), key, nostr.PubKey{}, authority)
+	dir, err := s.Open(t.Context(), key, "", authority)
 	require.NoError(t, err)
 	t.Cleanup(dir.Close)
 	return dir

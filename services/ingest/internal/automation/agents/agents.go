@@ -192,6 +192,7 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	httpapi.Handle(m, api.RenewTurn, s.renew)
 	httpapi.Handle(m, api.FinishTurn, s.finish)
 	httpapi.Handle(m, api.ReleaseTurn, s.release)
+	httpapi.Handle(m, api.NarrowTurn, s.narrow)
 	httpapi.Handle(m, api.UseRemote, s.useRemote)
 	httpapi.Handle(m, api.RequestPushApproval, s.requestPush)
 	httpapi.Handle(m, api.RequestApproval, s.requestApproval)

@@ -5,10 +5,12 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -119,7 +121,7 @@ func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Tur
 		Template: t.Template, Channels: token.Channels, Conversation: t.conversation(), Direct: t.Direct,
 		Instructions: known.Instructions, Attempt: t.Attempts + 1, Continues: known.Continues, Corrects: t.Corrects,
 		Branch: t.branch(), Repositories: repositories, Shared: known.Shared, Person: t.Person,
-		WorkedSeconds: t.WorkedSeconds,
+		WorkedSeconds: t.WorkedSeconds, Workflow: t.workflow(),
 	}
 	if known.MayClone {
 		claimed.MayPush = mayPush
@@ -128,6 +130,16 @@ func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Tur
 		claimed.WithheldFingerprint = known.Fingerprint
 	}
 	return claimed, err
+}
+
+// workflow returns the value of api.Turn.Workflow. The origin, unlike the template, passes through handoffs.
+func (p *prompt) workflow() string {
+	for _, step := range slices.Backward(p.Origin.Steps()) {
+		if step.Means == origin.Workflow {
+			return step.Credential
+		}
+	}
+	return ""
 }
 
 // isCorrection reports whether p's asker has a turn running in p's conversation. Handoffs and workflows correct

@@ -36,7 +36,7 @@ SELECT owner, name, channel, substr(head, length('refs/heads/') + 1) AS default_
     (`+access.MayPush("@community", "r.channel_id", "@asker")+`
         AND `+access.MayPush("@community", "r.channel_id", "@agent")+`) IS TRUE AS may_push
 FROM media.turn_repositories r WHERE community_id = @community AND turn = @turn
-ORDER BY channel_id <> thread_channel_id, has_branch DESC, name LIMIT 50`,
+ORDER BY channel_id <> thread_channel_id, trusted DESC, has_branch DESC, name LIMIT 50`,
 		stmt.Uses("channel_members_pubkey", "repositories_channel"))
 
 	sqlGrantRepositories = stmt.Exec3[tenant.ID, string, []string](`

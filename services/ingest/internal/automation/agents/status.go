@@ -103,16 +103,6 @@ func (t *turn) saveProgress(ctx context.Context, r txn.Reader, snapshot api.Turn
 	return err
 }
 
-// countUnfinishedCalls returns the number of the program's tool calls that are running or about to run.
-func countUnfinishedCalls(p api.TurnProgress) (n int) {
-	for _, step := range p.Tools {
-		if !step.ByHarness && step.Status != api.StepCompleted && step.Status != api.StepFailed {
-			n++
-		}
-	}
-	return n
-}
-
 func hasSteps(p api.TurnProgress) bool { return len(p.Plan)+len(p.Tools) > 0 }
 
 // tagSteps summarizes t's record on its reply, so that clients need not load the record to show a failure.

@@ -336,9 +336,6 @@ func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal
 		if out.Yield, err = t.mustYield(ctx, r); err != nil {
 			return err
 		}
-		if out.Yield && t.Waiting && countUnfinishedCalls(in.TurnProgress) <= 1 { // only the call that waits
-			reason = corrected
-		}
 		return t.saveProgress(ctx, r, in.TurnProgress)
 	})
 	switch {
