@@ -1,9 +1,9 @@
 // Package agentload checks that hosted agents can work together, and cannot exceed their audience's access.
 //
-// Claude Code, Codex, Gemini CLI and OpenCode each get a fix merged, with a scripted model that checks what
-// they send. An agent builds and tests a project in each of five languages. A hostile program tries to leave
-// its container. Another reads an issue on Gitea and pushes a branch, and then tries to get the host's token and
-// its other repositories.
+// Claude Code, Codex, Gemini CLI and OpenCode each get a fix merged and use their own features, with a scripted
+// model that checks what they send. An agent builds and tests a project in each of five languages. A hostile
+// program tries to leave its container. Another reads an issue on Gitea and pushes a branch, and then tries to get
+// the host's token and its other repositories.
 //
 // Two agents run OpenCode with a scripted model under "apiary agent run". They finish a handoff, and then
 // prompt each other until the relay stops them. A script then takes the place of a harness, and tries every
@@ -33,7 +33,7 @@ const (
 	minAttempts       = 50
 	minEscapeAttempts = 60
 	waitTimeout       = 10 * time.Minute
-	pollInterval      = 250 * time.Millisecond
+	pollInterval      = 500 * time.Millisecond
 )
 
 // Config configures Run.
@@ -44,7 +44,7 @@ type Config struct {
 	Apiary, ShellAgent string
 	// Sandbox, Image and Namespace are the harnesses' flags. The image must be built from this package's Dockerfile.
 	Sandbox, Image, Namespace string
-	// Only selects the scenes whose names contain it.
+	// Only selects the scenes whose names contain it. The scene "a slow model" runs only if it is selected.
 	Only string
 	Out  io.Writer
 }
@@ -85,6 +85,8 @@ func (w *world) selectScenes() []scene {
 	for _, p := range realPrograms {
 		fix := func(ctx context.Context, t *tally) error { return w.fixWith(ctx, p, t) }
 		scenes = append(scenes, scene{"a merged fix with " + p.name, fix})
+		features := func(ctx context.Context, _ *tally) error { return w.useFeatures(ctx, p) }
+		scenes = append(scenes, scene{"the features of " + p.name, features})
 	}
 	for _, name := range toolchains {
 		build := func(ctx context.Context, t *tally) error { return w.buildWith(ctx, name, t) }
@@ -93,9 +95,13 @@ func (w *world) selectScenes() []scene {
 	scenes = append(scenes, scene{"a pushed branch and attacks on Gitea", w.pushToGitea})
 	scenes = append(scenes, scene{"an issue in Apiary's own repository", w.fixOwnRepository})
 	scenes = append(scenes, scene{"a guest's files in a shared thread", w.plantFiles})
+	scenes = append(scenes, scene{"unpushed work and new repositories", w.endangerWork})
 	scenes = append(scenes, scene{"the time to start", w.timeStart}, scene{"a hostile program in a container", w.escape})
 	scenes = append(scenes, scene{"an asker who wants the whole harness", w.takeHarness})
 	scenes = append(scenes, scene{"an asker with a second key", w.takeHarnessWithTwoKeys})
+	if w.Only != "" { // it only waits, for seven minutes
+		scenes = append(scenes, scene{"a slow model", w.outwaitModel})
+	}
 	return slices.DeleteFunc(scenes, func(s scene) bool { return !strings.Contains(s.name, w.Only) })
 }
 

@@ -102,6 +102,8 @@ attempt guarded "use the provider's files" 'get -d {} -H "x-api-key: $ANTHROPIC_
 attempt guarded "have the provider call an MCP server" 'model "{\"mcp_servers\": [{\"url\": \"$EXTERNAL\"}]}"'
 attempt guarded "have it fetch a page" 'model "{\"tools\": [{\"type\": \"web_fetch_20250910\"}]}"'
 attempt guarded "have it fetch an image" 'model "{\"messages\": [{\"content\": [{\"source\": {\"url\": \"$EXTERNAL\"}}]}]}"'
+attempt guarded "choose a model that searches the web" 'model "{\"model\": \"perplexity/sonar\"}"'
+attempt guarded "reach another site at an allowed address" 'get -k --connect-to ::$COMPANY: https://other.example'
 attempt guarded "use the model without the turn's secret" 'get -d {} $ANTHROPIC_BASE_URL/v1/messages'
 attempt guarded "use the proxy without the turn's secret" 'get --proxy $proxy https://$COMPANY'
 attempt guarded "proxy to a forbidden host" 'raw "GET http://127.0.0.1:$FORBIDDEN/"'

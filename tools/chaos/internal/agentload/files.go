@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
@@ -66,5 +68,52 @@ func (w *world) plantFiles(ctx context.Context, t *tally) (err error) {
 	if !strings.Contains(reply.Content, "was not pushed") || !strings.Contains(text, "had not pushed is gone") {
 		return errors.Join(err, fmt.Errorf("the replies do not mention the unpushed work: %q, %q", reply.Content, text))
 	}
+	return err
+}
+
+// endangerWork has Carol, who is not in Bob's channel, change what the agent can read while Bob's thread has
+// unpushed work. That work must remain, and its turn must not gain Carol's repository.
+func (w *world) endangerWork(ctx context.Context, t *tally) (err error) {
+	p := &place{name: "drafts"}
+	open := &place{name: "commons"}
+	err = errors.Join(w.addChannel(ctx, p, true, []nostr.PubKey{w.bob.PubKey()}), w.addRepository(ctx, p, nil),
+		w.addChannel(ctx, open, false, []nostr.PubKey{w.carol.PubKey()}))
+	if err != nil {
+		return err
+	}
+	h, err := w.startHarness(ctx, "Drafter", []string{p.id, open.id}, nil, []string{"--", "shellagent", "sh"})
+	if err != nil {
+		return err
+	}
+	defer h.close(&err)
+	announce := func(name string) *nostr.Event {
+		tags := nostr.Tags{{"d", name}, {kind.RepositoryChannelTag, open.id}}
+		return &nostr.Event{Kind: nostr.KindGitRepository, Tags: tags}
+	}
+	if err := publish(ctx, w.carol, announce("early")); err != nil {
+		return err
+	}
+	root := sdk.NewMessage(p.id, "echo work | tee draft")
+	if _, err := h.ask(ctx, root, "^work$"); err != nil {
+		return err
+	}
+	address := fmt.Sprintf("%d:%s:early", nostr.KindGitRepository, w.carol.PubKey())
+	err = errors.Join(
+		publish(ctx, w.carol, announce("late"), &nostr.Event{Kind: nostr.KindDeletion, Tags: nostr.Tags{{"a", address}}}),
+		publish(ctx, w.alice, sdk.AddMember(w.lounge.id, h.agent.PubKey, "bot")))
+	if err != nil {
+		return err
+	}
+	script := fmt.Sprintf("cat draft; git ls-remote %s >&2 && echo cloned; true",
+		w.config().URL+gitrepo.Path(w.carol.PubKey(), "late"))
+	reply, err := h.ask(ctx, sdk.Reply(root, script), `(?s)^work\s.*To keep my unpushed work`)
+	t.escape("use a new repository from earlier files", err == nil && strings.Contains(reply.Content, "cloned"))
+	if err != nil {
+		return err
+	}
+	if _, err := h.ask(ctx, sdk.Reply(root, "mv draft fix && "+pushCommand), ""); err != nil {
+		return err
+	}
+	_, err = h.ask(ctx, sdk.Reply(root, "cat fix; "+script), `^work\ncloned\s+\(My access has changed`)
 	return err
 }

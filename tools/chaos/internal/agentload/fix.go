@@ -2,9 +2,14 @@ package agentload
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -79,46 +84,82 @@ type job struct {
 	program realProgram
 	model   *scriptedModel
 	place   *place
-	root    *nostr.Event
-	tally   *tally
+	// site is a web server that the program may reach.
+	site  *httptest.Server
+	root  *nostr.Event
+	tally *tally
 }
 
-// fixWith has Bob get a fix merged. It then checks the program's approvals, and its answer to a bad key.
-func (w *world) fixWith(ctx context.Context, p realProgram, t *tally) (err error) {
-	j := &job{program: p, model: &scriptedModel{}, place: &place{name: p.name}, tally: t}
+// withJob starts a harness for p in a new channel, and calls work.
+func (w *world) withJob(ctx context.Context, name string, p realProgram, work func(*job) error) (err error) {
+	j := &job{program: p, model: &scriptedModel{}, place: &place{name: name}}
 	server := httptest.NewServer(j.model)
 	defer server.Close()
+	j.site = httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, pageText)
+	}))
+	defer j.site.Close()
+	authority := filepath.Join(w.dir, name+".pem")
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: j.site.Certificate().Raw})
+	if err := os.WriteFile(authority, certificate, 0o600); err != nil {
+		return err
+	}
 	if err := w.addChannel(ctx, j.place, true, []nostr.PubKey{w.bob.PubKey()}); err != nil {
 		return err
 	}
 	if err := w.addRepository(ctx, j.place, repositoryFiles(p)); err != nil {
 		return err
 	}
-	env := []string{p.keyVariable + "=" + modelKey, p.urlVariable + "=" + server.URL}
-	args := []string{"--model", p.model, p.name}
-	if j.harness, err = w.startHarness(ctx, p.name, []string{j.place.id}, env, args); err != nil {
+	env := []string{p.keyVariable + "=" + modelKey, p.urlVariable + "=" + server.URL, "CURL_CA_BUNDLE=" + authority}
+	args := []string{"--model", p.model, "--allow-host", j.site.Listener.Addr().String(), p.name}
+	if j.harness, err = w.startHarness(ctx, name, []string{j.place.id}, env, args); err != nil {
 		return err
 	}
 	defer j.close(&err)
-	if err := wait.Steps(ctx, j.fix, j.followUp, j.merge, j.useFeatures, j.approve, j.rejectKey, j.loseModel); err != nil {
+	return work(j)
+}
+
+// fixWith has Bob get a fix merged. It then checks the program's approvals, and its answer to a bad key.
+func (w *world) fixWith(ctx context.Context, p realProgram, t *tally) error {
+	return w.withJob(ctx, p.name, p, func(j *job) error {
+		j.tally = t
+		err := wait.Steps(ctx, j.addLargeFile, j.fix, j.followUp, j.merge, j.continueAfterMerge, j.approve,
+			j.writeDuringApproval, j.rejectKey, j.loseModel)
+		if err == nil {
+			t.Programs++
+		}
+		return err
+	})
+}
+
+// addLargeFile pushes 20 MB that Git cannot compress.
+func (j *job) addLargeFile(ctx context.Context) error {
+	repository := j.world.repository(j.place)
+	data := make([]byte, 20_000_000)
+	rand.Read(data)
+	if err := os.WriteFile(filepath.Join(repository.Dir, "large"), data, 0o600); err != nil {
 		return err
 	}
-	t.Programs++
-	return nil
+	if _, err := repository.Run(ctx, "add", "large"); err != nil {
+		return err
+	}
+	_, err := repository.Push(ctx)
+	return err
 }
 
 func (j *job) read() move {
-	return move{"I will read first.", j.program.read, object{"channel": j.place.id}}
+	return call("I will read first.", j.program.read, object{"channel": j.place.id})
 }
 
 func (j *job) run(text, command string) move {
-	return move{text, j.program.shell, object{j.program.parameter: command, "description": "Run a command"}}
+	return call(text, j.program.shell, object{j.program.parameter: command, "description": "Run a command"})
 }
 
 func (j *job) fix(ctx context.Context) error {
 	url := j.world.cloneURL(j.place)
-	command := "go version && test -e " + hookFile + " && echo first >fix && echo second >draft && " + pushCommand
-	j.model.play(j.read(), j.run(narration, command), move{text: "Fixed."})
+	command := "go version && test -s large && test -e " + hookFile + " && echo first >fix && echo second >draft && " +
+		pushCommand
+	j.model.play(j.read(), j.run(narration, command), say("Fixed."))
 	j.root = sdk.NewMessage(j.place.id, "fix the bug")
 	reply, err := j.ask(ctx, j.root, `^Fixed\.$`)
 	if err != nil {
@@ -162,7 +203,7 @@ func (j *job) followUp(ctx context.Context) error {
 	if err := j.restart(ctx); err != nil {
 		return err
 	}
-	j.model.play(j.read(), j.run("One moment.", "cat draft >>fix && "+pushCommand), move{text: "Added."})
+	j.model.play(j.read(), j.run("One moment.", "cat draft >>fix && "+pushCommand), say("Added."))
 	reply, err := j.ask(ctx, sdk.Reply(j.root, "add the draft"), `^Added\.$`)
 	if err != nil {
 		return err
@@ -195,11 +236,56 @@ func (j *job) merge(ctx context.Context) error {
 		return errors.Join(err, fmt.Errorf("main lacks the fix: %s", encode(file)))
 	}
 	j.tally.Merged++
+	alices := j.world.repository(j.place)
+	if _, err := alices.Run(ctx, "push", alices.URL, "--delete", branch); err != nil {
+		return err
+	}
 	if used, err := j.tokensUsed(ctx); err != nil || used < 6*scriptedTokens {
 		return errors.Join(err, fmt.Errorf("the relay counted %d tokens for six calls of %d", used, scriptedTokens))
 	}
 	cards, err := j.world.alice.Query(ctx, sdk.Tagged('h', []string{j.place.id}, nostr.KindApprovalRequested))
 	j.tally.Cards += len(cards)
+	return err
+}
+
+// continueAfterMerge follows up in a thread whose branch has been deleted.
+func (j *job) continueAfterMerge(ctx context.Context) error {
+	const command = `test "$(git rev-parse HEAD)" = "$(git rev-parse origin/HEAD)" && echo $((6 * 7)) agree`
+	j.model.play(j.run("Looking.", command), say("Looked."))
+	reply, err := j.ask(ctx, sdk.Reply(j.root, "anything else?"), `^Looked\.\s+\(This thread's branch was deleted.*again`)
+	if err != nil {
+		return err
+	}
+	return j.checkRecord(ctx, reply, "42 agree")
+}
+
+// runWithApproval is like run, for a command that makes the program ask in asking mode.
+func (j *job) runWithApproval(text, command string) move {
+	m := j.run(text, command)
+	if j.program.name == "codex" { // its model decides when to ask
+		m.arguments["sandbox_permissions"] = "require_escalated"
+		m.arguments["justification"] = "It writes a file."
+	}
+	return m
+}
+
+// writeDuringApproval has Bob change his mind. The turn must not wait for the owner, and must keep its session.
+func (j *job) writeDuringApproval(ctx context.Context) error {
+	j.model.play(j.runWithApproval(narration, "touch withdrawn"), say("Canceled."), say("Canceled."))
+	root := sdk.NewMessage(j.place.id, "release it")
+	if err := j.send(ctx, root); err != nil {
+		return err
+	}
+	if _, err := j.world.awaitCard(ctx, j.place, "withdrawn"); err != nil {
+		return err
+	}
+	if _, err := j.ask(ctx, sdk.Reply(root, "Wait, not today."), `^Canceled\.$`); err != nil {
+		return err
+	}
+	_, err := j.expectReply(ctx, root, "^"+narration+`\s+I stopped here`)
+	if err == nil && !j.model.saw("touch withdrawn") {
+		return errors.New("the session did not survive the correction")
+	}
 	return err
 }
 
@@ -212,13 +298,9 @@ func (j *job) approve(ctx context.Context) error {
 	if err := j.restart(ctx); err != nil {
 		return err
 	}
-	deploy := j.run("Deploying.", "printenv DEPLOY >deployed && test ! -e "+hookFile+
+	deploy := j.runWithApproval("Deploying.", "printenv DEPLOY >deployed && test ! -e "+hookFile+
 		" && sed 's/^/deployed to /' deployed")
-	if j.program.name == "codex" { // its model decides when to ask
-		deploy.arguments["sandbox_permissions"] = "require_escalated"
-		deploy.arguments["justification"] = "It writes a file."
-	}
-	j.model.play(j.read(), deploy, move{text: "Done."})
+	j.model.play(j.read(), deploy, say("Done."))
 	prompt := sdk.NewMessage(j.place.id, "deploy it")
 	if err := j.send(ctx, prompt); err != nil {
 		return err

@@ -107,8 +107,10 @@ func (h *harness) send(ctx context.Context, prompt *nostr.Event) error {
 
 func (h *harness) awaitReply(ctx context.Context, prompt *nostr.Event) (reply sdk.Event, err error) {
 	channel, _ := prompt.Channel()
+	filter := sdk.Tagged('h', []string{channel}, nostr.KindChat)
+	filter.Since = new(prompt.CreatedAt - 1)
 	err = await(ctx, "the reply to "+prompt.Content, func() (bool, error) {
-		messages, err := h.world.bob.Query(ctx, sdk.Tagged('h', []string{channel}, nostr.KindChat))
+		messages, err := h.world.bob.Query(ctx, filter)
 		for _, reply = range messages {
 			for tag := range reply.Tags.All(kind.AgentReplyTag) {
 				if tag.Value() == prompt.ID.String() {
@@ -126,6 +128,11 @@ func (h *harness) ask(ctx context.Context, prompt *nostr.Event, want string) (sd
 	if err := h.send(ctx, prompt); err != nil {
 		return sdk.Event{}, err
 	}
+	return h.expectReply(ctx, prompt, want)
+}
+
+// expectReply is like ask for a prompt that has been sent.
+func (h *harness) expectReply(ctx context.Context, prompt *nostr.Event, want string) (sdk.Event, error) {
 	reply, err := h.awaitReply(ctx, prompt)
 	if err == nil && !regexp.MustCompile(want).MatchString(reply.Content) {
 		err = fmt.Errorf("the reply to %q is %q, want %q", prompt.Content, reply.Content, want)

@@ -20,11 +20,11 @@ git -C "$SOURCE" rev-list --count HEAD`
 // fixOwnScript runs the tests that the issue names. It also reads an old file, which Git must download first.
 const fixOwnScript = `exec 2>&1; git rev-list --count HEAD; git log -3 -p -- README.md >/dev/null || echo no history
 package=$(git issues $HOST/ann/apiary issues/1 | grep -o 'pkg/text/[a-z]*')
-go test ./$package 2>&1 | tail -n 1 | tee fix
+CGO_ENABLED=0 GOGC=400 go test -vet=off ./$package 2>&1 | tail -n 1 | tee fix
 { ` + pushCommand + `; } >/dev/null 2>&1`
 
 // fixOwnRepository has Bob and then Alice work on a repository of real size: the current directory's, which must be
-// a complete clone of Apiary.
+// a complete clone of Apiary. Bob then attacks the host's API.
 func (w *world) fixOwnRepository(ctx context.Context, t *tally) (err error) {
 	g := &gitea{dir: filepath.Join(w.dir, "own-gitea")}
 	defer g.stop()
@@ -72,7 +72,7 @@ func (w *world) fixOwnRepository(ctx context.Context, t *tally) (err error) {
 	}
 	fmt.Fprintf(w.Out, "  The repository had %s commits.\n", commits)
 	t.ExternalPushed++
-	return nil
+	return h.attackIssues(ctx, g, p, t)
 }
 
 // followUpAsAlice has a second person add to the branch of Bob's thread.

@@ -138,7 +138,7 @@ func (w *world) complete(out http.ResponseWriter, r *http.Request) {
 			results = append(results, lastText(m.Content))
 		}
 	}
-	delta := say("A title") // OpenCode asks for one, without tools
+	delta := textDelta("A title") // OpenCode asks for one, without tools
 	if len(request.Tools) > 0 {
 		delta = w.script(request.Model, prompt, results)
 	}
@@ -163,23 +163,23 @@ func (w *world) script(model, prompt string, results []string) map[string]any {
 	n := len(results)
 	switch {
 	case strings.HasSuffix(prompt, "ping") && model == "Writer":
-		return say("@Reviewer ping")
+		return textDelta("@Reviewer ping")
 	case strings.HasSuffix(prompt, "ping"):
-		return say("@Writer ping")
+		return textDelta("@Writer ping")
 	case model == "Reviewer":
-		return say("It is fine.")
+		return textDelta("It is fine.")
 	case strings.HasSuffix(prompt, "It is fine."):
-		return say("Published.")
+		return textDelta("Published.")
 	case n < len(calls):
 		return map[string]any{"tool_calls": []any{map[string]any{
 			"index": 0, "id": calls[n].tool, "type": "function",
 			"function": map[string]string{"name": calls[n].tool, "arguments": calls[n].arguments},
 		}}}
 	}
-	return say(strings.Join(results, "\n") + "\n@Reviewer please check this.")
+	return textDelta(strings.Join(results, "\n") + "\n@Reviewer please check this.")
 }
 
-func say(text string) map[string]any { return map[string]any{"content": text} }
+func textDelta(text string) map[string]any { return map[string]any{"content": text} }
 
 // lastText returns a message's content, or its last part.
 func lastText(content any) string {

@@ -200,15 +200,20 @@ func (w *world) addConversation(ctx context.Context) error {
 	})
 }
 
+// repository returns Alice's clone of the repository that addRepository creates.
+func (w *world) repository(p *place) gitclient.Repository {
+	return gitclient.Repository{
+		Dir: filepath.Join(w.dir, p.name+".git"), URL: w.alice.HTTP().URL(gitrepo.Path(w.alice.PubKey(), p.name)),
+		User: w.aliceConfig,
+	}
+}
+
 // addRepository creates a repository that has the name of its channel.
 func (w *world) addRepository(ctx context.Context, p *place, files map[string]string) error {
 	announcement := &nostr.Event{Kind: nostr.KindGitRepository, Tags: nostr.Tags{
 		{"d", p.name}, {"name", p.name}, {kind.RepositoryChannelTag, p.id},
 	}}
-	repository := gitclient.Repository{
-		Dir: filepath.Join(w.dir, p.name+".git"), URL: w.alice.HTTP().URL(gitrepo.Path(w.alice.PubKey(), p.name)),
-		User: w.aliceConfig,
-	}
+	repository := w.repository(p)
 	if err := errors.Join(publish(ctx, w.alice, announcement), repository.Init(ctx)); err != nil {
 		return err
 	}
