@@ -26,7 +26,7 @@ refused() {
 	local pod
 	for pod in $(k get pods -l "app.kubernetes.io/component=$1" -o \
 		'jsonpath={range .items[*]}{.metadata.name}:{..lastState.terminated.exitCode} {end}'); do
-		[ "${pod#*:}" = 2 ] && k logs --previous "${pod%:*}" 2>/dev/null | grep -E -- "$2" && return
+		[ "${pod#*:}" = 2 ] && k logs --previous "${pod%:*}" 2>/dev/null | grep -E -- "ERROR.*$2" && return
 	done
 	return 1
 }
@@ -136,3 +136,15 @@ grep -q taken.localhost "$work/conflict.log" || fail "Helm did not print the rea
 [ "$(k get pods -l app.kubernetes.io/component=communities -o name | wc -l)" = 1 ] || fail "the Job tried again"
 client send welcome "still here"
 host=taken.localhost client publish "still here"
+
+step "correct the declaration"
+communities '[{"host": "new.localhost", "access": "open"}]'
+
+step "rotate only the relay key, to another Secret, and roll that back"
+apiary auth keygen "$work/next" --relay >/dev/null
+k create secret generic next --from-file="$work/next/relay-key" --from-file="$work/next/relay-pubkey"
+previous=$(cat "$work/keys/relay-pubkey")
+upgrade --timeout 20m --set relayKey.existingSecret=next --set-string "ingest.config.ingest\.previous-relay-pubkey=$previous"
+! helm rollback apiary -n "$namespace" --wait --timeout 1m || fail "the rollback succeeded"
+await refused ingest "the relay key $previous is retired"
+signs_with "$(cat "$work/next/relay-pubkey")"
