@@ -26,11 +26,24 @@ var discard = slog.New(slog.DiscardHandler)
 
 func TestPrompt_KillsAgentThatIgnoresCancel(t *testing.T) {
 	t.Parallel()
+	requireKilledByStop(t, `cat >/dev/null`, false)
+}
+
+// The script would exit by itself if it received a cancellation.
+func TestPrompt_SendsNoCancelToAgentThatWouldForgetItsPrompt(t *testing.T) {
+	t.Parallel()
+	requireKilledByStop(t, `read _; exit`, true)
+}
+
+// requireKilledByStop stops a program that runs script once it has received a prompt.
+func requireKilledByStop(t *testing.T, script string, forgetsCanceledPrompt bool) {
+	t.Helper()
 	prompted, stderr := io.Pipe()
-	cfg := scriptConfig(t, `read _; echo >&2; cat >/dev/null`)
+	cfg := scriptConfig(t, `read _; echo >&2; `+script)
 	cfg.Stderr = stderr
 	h, err := newTestRunner(t, cfg)
 	require.NoError(t, err)
+	h.launcher.program.ForgetsCanceledPrompt = forgetsCanceledPrompt
 	w := startWorkspace(t, h, openThread(t, h.store, "a"))
 	p, _, err := h.launcher.startProgram(t.Context(), w, api.TurnClaim{Turn: &api.Turn{}}, nil)
 	require.NoError(t, err)

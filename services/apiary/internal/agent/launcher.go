@@ -172,6 +172,7 @@ func (l *launcher) startProgram(
 	if err != nil {
 		return nil, "", fmt.Errorf("%w; %s", err, l.program.InstallAdvice(l.settings.IsSandboxed))
 	}
+	p.ForgetsCanceledPrompt = l.program.ForgetsCanceledPrompt
 	if version, err = p.Initialize(ctx); err == nil {
 		err = l.program.CheckVersion(version, l.settings.IsSandboxed)
 	}

@@ -215,7 +215,8 @@ func (j *job) writeDuringCommand(ctx context.Context) error {
 	if j.program.name == "codex" {
 		test.arguments["yield_time_ms"] = 30_000
 	}
-	j.model.play(test, say("Noted."), say("Noted."))
+	// The delay makes the interruption arrive while the program waits for the model, if not earlier.
+	j.model.play(test, move{text: "Noted.", delay: 3 * time.Second}, say("Noted."))
 	root := j.message("run the tests")
 	if err := j.send(ctx, root); err != nil {
 		return err

@@ -112,7 +112,7 @@ func (p *Process) Unfinished(ctx context.Context, t *Transcript) []string {
 			commands = append(commands, c.title)
 		}
 	}
-	commands = append(commands, orphans...)
+	commands = slices.Concat(commands, orphans, p.killed)
 	commands = commands[:min(len(commands), maxUnfinished)]
 	for i, command := range commands {
 		words := strings.Fields(strings.ReplaceAll(t.Secrets.Apply(command), "`", "'"))

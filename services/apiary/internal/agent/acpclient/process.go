@@ -26,6 +26,8 @@ const (
 	startTimeout = 2 * time.Minute
 	// gracePeriod is how long a program has to respond to a cancellation, or to exit, before it is killed.
 	gracePeriod = 5 * time.Second
+	// recordDelay is how long a program has to record the result of its last call, if it is killed instead of canceled.
+	recordDelay = 250 * time.Millisecond
 	// maxLineBytes is the ACP library's limit for one message.
 	maxLineBytes = 10 << 20
 )
@@ -42,6 +44,8 @@ var errNoResponse = errors.New("no response; check that the command speaks ACP o
 type Process struct {
 	// Supports lists the program's capabilities. Initialize sets it.
 	Supports acp.AgentCapabilities
+	// ForgetsCanceledPrompt makes Prompt kill the program instead of canceling the request.
+	ForgetsCanceledPrompt bool
 
 	helper *helper.Client
 	// kill stops the program and all other processes of the turn.
@@ -53,6 +57,8 @@ type Process struct {
 	conn    *acp.Connection
 	id      acp.SessionId
 	session *session
+	// killed names the commands that were running when Prompt killed the program.
+	killed []string
 }
 
 // Initialize negotiates the protocol. It returns the version that the program reports, which can be empty.
@@ -176,6 +182,9 @@ func (p *Process) Prompt(ctx context.Context, blocks []acp.ContentBlock, t *Tran
 	ctx, interrupt := context.WithCancelCause(ctx)
 	defer interrupt(nil)
 	t.begin(func() { interrupt(ErrYielded) })
+	if p.ForgetsCanceledPrompt {
+		p.session.killed = p.exited
+	}
 	p.session.transcript.Store(t)
 	detached := context.WithoutCancel(ctx)
 	ended := make(chan struct{})
@@ -185,7 +194,7 @@ func (p *Process) Prompt(ctx context.Context, blocks []acp.ContentBlock, t *Tran
 		case <-ended:
 		case <-ctx.Done():
 			defer time.AfterFunc(gracePeriod, p.kill).Stop()
-			_ = p.conn.SendNotification(detached, acp.AgentMethodSessionCancel, acp.CancelNotification{SessionId: p.id})
+			p.interrupt(detached)
 			<-ended
 		}
 	})
@@ -203,6 +212,19 @@ func (p *Process) Prompt(ctx context.Context, blocks []acp.ContentBlock, t *Tran
 		return cause
 	}
 	return nil
+}
+
+// interrupt makes the program stop working on its prompt. The caller must kill a program that does not respond.
+func (p *Process) interrupt(ctx context.Context) {
+	if !p.ForgetsCanceledPrompt {
+		_ = p.conn.SendNotification(ctx, acp.AgentMethodSessionCancel, acp.CancelNotification{SessionId: p.id})
+		return
+	}
+	lifecycle.Sleep(ctx, recordDelay)
+	ctx, cancel := context.WithTimeout(ctx, gracePeriod)
+	defer cancel()
+	p.killed, _ = p.helper.Orphans(ctx) // saving the files reports a broken container
+	p.kill()
 }
 
 // describeStop explains the standard reasons for which a program stops before it has finished.

@@ -32,6 +32,8 @@ type session struct {
 	transcript atomic.Pointer[Transcript]
 	// commands is nil until the program has listed its commands.
 	commands atomic.Pointer[[]acp.AvailableCommand]
+	// killed is nil unless an interruption kills the program. It is then closed when the program has exited.
+	killed <-chan struct{}
 }
 
 // readUpdates applies the session updates in a program's output and copies the other messages to
@@ -116,6 +118,9 @@ func (s *session) decide(ctx context.Context, request acp.RequestPermissionReque
 	if err != nil {
 		s.log.InfoContext(ctx, "tool call refused", slog.String("tool", tool.title), slog.Any("reason", err))
 		i = option(acp.PermissionOptionKindRejectOnce)
+	}
+	if errors.Is(err, context.Canceled) && s.killed != nil {
+		<-s.killed // the program knows of no cancellation, so a response would make it continue
 	}
 	if i < 0 || errors.Is(err, context.Canceled) {
 		return acp.NewRequestPermissionOutcomeCancelled()

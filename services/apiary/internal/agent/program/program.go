@@ -35,6 +35,9 @@ type Program struct {
 	// BriefFile is a file, relative to Turn.Root, that the program always keeps in the model's context.
 	// The harness writes its introduction there.
 	BriefFile string
+	// ForgetsCanceledPrompt is true if a cancellation can remove the whole prompt, with the results of its tool
+	// calls, from the program's session. The harness then interrupts the program by killing it.
+	ForgetsCanceledPrompt bool
 
 	// instructionFile is the file from which the program reads a repository's instructions.
 	instructionFile string
@@ -71,7 +74,7 @@ var Known = []Program{
 		Package: "@google/gemini-cli", Version: "0.72.0",
 		Providers:       []modelapi.Provider{modelapi.Google},
 		instructionFile: "GEMINI.md", skillDir: ".agents", stateVariable: "GEMINI_CLI_HOME",
-		BriefFile: helper.HomeDir + "/.gemini/AGENTS.md", configure: configureGemini,
+		BriefFile: helper.HomeDir + "/.gemini/AGENTS.md", configure: configureGemini, ForgetsCanceledPrompt: true,
 	},
 	{
 		Name: "opencode", Command: []string{"opencode", "acp"},
