@@ -289,8 +289,8 @@ migrations:
   useHelmHooks: true
   # -- Annotations for the migration Job and its NetworkPolicy, such as an Argo CD sync wave.
   annotations: {}
-  # -- Job deadline, in seconds.
-  activeDeadlineSeconds: 900
+  # -- Job deadline, in seconds. New indexes can take a minute for each million events.
+  activeDeadlineSeconds: 21600
   # -- Number of retries before the Job fails.
   backoffLimit: 10
   # -- Resource requests and limits.

@@ -1,10 +1,11 @@
 // Package schema holds Apiary's Postgres schema, which postgres.Migrate applies (ADR 150). It has
-// three parts, in this order:
+// four parts, in this order:
 //
 //   - baseline/ has the tables of release 0.5.0, in one file per schema. Edit only its comments.
 //   - migrations/ has the later changes to tables. Never edit a released migration; add a new one.
 //     There are no Down sections, because the way back is a backup.
 //   - definitions/ has the current text of each function, view and trigger. Edit it in place.
+//   - indexes/ has the later indexes on the largest tables, which are built while the services run.
 //
 // The definitions are applied as the last migration, NNNNN_definitions.sum, whose number is the
 // schema's version. After changing a definition or adding a migration, renumber it with
@@ -33,7 +34,7 @@ const (
 	BaselineRelease = "Apiary 0.5.0 (commit fe519dc1)"
 )
 
-//go:embed baseline definitions migrations
+//go:embed baseline definitions indexes migrations
 var files embed.FS
 
 // Unconverted is a query for the data of BaselineVersion that BaselineRelease was still converting in

@@ -44,11 +44,19 @@ const (
 	schemaTable = "public.apiary_migrations"
 )
 
-// Migrate applies all pending migrations, and then the definitions that have changed. Concurrent calls
+// Migrate calls MigrateSchema and then BuildIndexes.
+func Migrate(ctx context.Context, url string) error {
+	if err := MigrateSchema(ctx, url); err != nil {
+		return err
+	}
+	return BuildIndexes(ctx, url)
+}
+
+// MigrateSchema applies all pending migrations, and then the definitions that have changed. Concurrent calls
 // are serialized. The user in url must own the database and be able to create any missing roles. It
 // changes nothing in a newer database, or if it returns ErrSchemaTooOld, ErrSchemaTooNew or
 // ErrUnconverted.
-func Migrate(ctx context.Context, url string) error {
+func MigrateSchema(ctx context.Context, url string) error {
 	return withProvider(ctx, url, func(p *goose.Provider, version int64) error {
 		// A newer database may have skipped this version, and goose would report it as missing.
 		if version >= schema.Version() {

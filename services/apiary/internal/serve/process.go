@@ -160,9 +160,11 @@ func (p *process) Run(ctx context.Context, ready func()) (err error) {
 	if err := p.fitPools(ctx, database); err != nil {
 		return err
 	}
-	if err := postgres.Migrate(ctx, database.Reveal()); err != nil {
+	if err := postgres.MigrateSchema(ctx, database.Reveal()); err != nil {
 		return err
 	}
+	stopBuilding := buildIndexes(ctx, database, componentLog(p.env, "postgres"))
+	defer stopBuilding()
 	if p.cfg.Postgres.URL.IsSet() {
 		if err := recordExternalDatabase(p.dir); err != nil {
 			return err

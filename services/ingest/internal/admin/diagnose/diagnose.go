@@ -133,7 +133,15 @@ func checkSchema(ctx context.Context, db *pgxpool.Pool) (findings, error) {
 		return findings{clusterstatus.Error(err.Error(),
 			"Replace the older replicas now. They exit when they reconnect.")}, nil
 	}
-	return nil, err
+	if err != nil {
+		return nil, err
+	}
+	missing, err := postgres.MissingIndexes(ctx, db)
+	if len(missing) == 0 {
+		return nil, err
+	}
+	return findings{clusterstatus.Warning("the indexes of this release are not built yet, so some reads are slow",
+		`Wait while "apiary serve" or "apiary migrate up" builds them. If neither is running, run the latter.`)}, nil
 }
 
 var sqlClock = stmt.Query0[time.Time](`SELECT clock_timestamp()`)
