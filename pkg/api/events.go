@@ -87,6 +87,9 @@ type SearchPage struct {
 	NextCursor string `json:"next_cursor,omitempty"`
 	// AnyWord is true if no event has all of the query's words. Each hit then has at least one word.
 	AnyWord bool `json:"any_word,omitempty"`
+	// SearchedSince is set if the search stopped at its budget. Events from before this time, in Unix seconds,
+	// have not been searched yet. NextCursor continues with them.
+	SearchedSince int64 `json:"searched_since,omitempty"`
 }
 
 // SearchHit is a matching event.

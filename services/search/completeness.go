@@ -15,7 +15,8 @@ import (
 // response, which says whether the results are complete (NIP-67).
 //
 // Each statement reads one row beyond its limit. The statement applies the access rules before the
-// limit, so hidden events cannot affect the answer.
+// limit, so hidden events cannot affect the answer. With an error from store.Incomplete, it also returns what it
+// has found.
 func (s *Service) queryWithCompleteness(
 	ctx context.Context, r access.Reader, filters []*nostr.Filter, pages []plan.Page, channels []string,
 ) (*searchv1.QueryResponse, [][]store.Event, error) {
@@ -30,7 +31,7 @@ func (s *Service) queryWithCompleteness(
 		}
 	}
 	start, results, err := s.store.Query(ctx, r, channels, plans, s.metrics.queryObserver(ctx))
-	if err != nil {
+	if err != nil && results == nil {
 		return nil, nil, err
 	}
 	var beyond []nostr.ID
@@ -49,7 +50,7 @@ func (s *Service) queryWithCompleteness(
 		// Another filter can have returned the row that exceeded this filter's limit.
 		first.Completeness = searchv1.Completeness_COMPLETENESS_MORE
 	}
-	return first, results, nil
+	return first, results, err
 }
 
 // rowsToRead returns f's limit plus one. A request for the latest event is exempt, because there

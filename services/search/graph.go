@@ -11,6 +11,7 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/graph"
+	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
 // maxGraphEvents is the maximum number of events that one query of a traversal reads.
@@ -63,7 +64,8 @@ func (s *Service) graphFetch(ctx context.Context, r access.Reader) graph.Fetch {
 			return nil, true, nil
 		}
 		stored, size, err := s.fetch(ctx, r, f, maxGraphEvents, budget)
-		if err != nil {
+		incomplete := store.IsIncomplete(err)
+		if err != nil && !incomplete {
 			return nil, false, err
 		}
 		budget -= size
@@ -73,6 +75,6 @@ func (s *Service) graphFetch(ctx context.Context, r access.Reader) graph.Fetch {
 				return nil, false, fmt.Errorf("decode stored event: %w", err)
 			}
 		}
-		return events, budget <= 0 || len(events) == maxGraphEvents, nil
+		return events, incomplete || budget <= 0 || len(events) == maxGraphEvents, nil
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
+	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
 // maxListedIDs keeps a ListIDs response within rpc.MaxMessageBytes.
@@ -36,13 +37,11 @@ func (s *Service) ListIDs(
 	}
 	resp = &searchv1.ListIDsResponse{}
 	if p, ok := plan.Keys(f, reader, limit); ok {
-		if resp.CreatedAt, resp.Ids, err = s.store.Keys(ctx, p, s.metrics.countObserver(ctx)); err != nil {
-			return nil, err
-		}
+		resp.CreatedAt, resp.Ids, err = s.store.Keys(ctx, p, s.metrics.countObserver(ctx))
 	}
-	if len(resp.GetCreatedAt()) > maxListedIDs {
+	if store.IsIncomplete(err) || err == nil && len(resp.GetCreatedAt()) > maxListedIDs {
 		return nil, fault.New(fault.Blocked,
 			fmt.Sprintf("too many events to sync (maximum %d); narrow the filter with since and until", maxListedIDs))
 	}
-	return resp, nil
+	return resp, err
 }

@@ -3,6 +3,8 @@ package search
 import (
 	"cmp"
 	"context"
+	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +30,7 @@ type model struct {
 	closed   bool
 	members  []nostr.PubKey
 	admins   []nostr.PubKey // subset of members
+	guests   []nostr.PubKey // subset of members, without admins
 	banned   []nostr.PubKey
 	vanished map[nostr.PubKey]int64
 	channels map[string]channel
@@ -38,6 +41,11 @@ type model struct {
 type channel struct {
 	open    bool
 	members []nostr.PubKey
+}
+
+// has reports whether one of keys is a member.
+func (c channel) has(keys ...nostr.PubKey) bool {
+	return slices.ContainsFunc(keys, func(k nostr.PubKey) bool { return slices.Contains(c.members, k) })
 }
 
 var (
@@ -86,6 +94,7 @@ func drawModel(t *rapid.T) *model {
 	m := &model{closed: rapid.Bool().Draw(t, "closed"), members: drawUsers("members"), channels: map[string]channel{}}
 	if len(m.members) > 0 {
 		m.admins = m.members[:rapid.IntRange(0, 1).Draw(t, "admins")]
+		m.guests = m.members[rapid.IntRange(len(m.admins), len(m.members)).Draw(t, "first guest"):]
 	}
 	if rapid.IntRange(0, 2).Draw(t, "bans") == 0 {
 		m.banned = drawUsers("banned")
@@ -140,13 +149,14 @@ func (m *model) hasChannel(h string) bool {
 	return ok
 }
 
-func (m *model) store(t *rapid.T, db *fixture.DB, r *access.Reader) {
+func (m *model) store(t fixture.T, db *fixture.DB, r *access.Reader) {
 	mode := "open"
 	if m.closed {
 		mode = "closed"
 	}
 	r.Community = db.Community(t, mode, m.members...)
 	db.Promote(t, r.Community, "admin", m.admins...)
+	db.Promote(t, r.Community, "guest", m.guests...)
 	db.Ban(t, r.Community, m.banned...)
 	for k, until := range m.vanished {
 		db.Vanish(t, r.Community, k, until)
@@ -175,11 +185,18 @@ func (m *model) visible(e *nostr.Event, r access.Reader) bool {
 	if m.hasVanished(e.PubKey, e) {
 		return false
 	}
-	if h, ok := fixture.ChannelOf(e); ok {
-		c := m.channels[h]
-		if !c.open && !slices.ContainsFunc(keys, func(k nostr.PubKey) bool { return slices.Contains(c.members, k) }) {
-			return false
-		}
+	isGuest := len(keys) > 0 && !slices.ContainsFunc(keys, func(k nostr.PubKey) bool {
+		return !slices.Contains(m.guests, k)
+	})
+	h, inChannel := fixture.ChannelOf(e)
+	if c := m.channels[h]; inChannel && (!c.open || isGuest) && !c.has(keys...) {
+		return false
+	}
+	isPeer := slices.ContainsFunc(slices.Collect(maps.Values(m.channels)), func(c channel) bool {
+		return c.has(keys...) && c.has(e.PubKey)
+	})
+	if !inChannel && isGuest && !access.GuestReads(e.Kind, slices.Contains(keys, e.PubKey), isPeer) {
+		return false
 	}
 	audience := kind.AudienceOf(e)
 	return audience.IsPublic() || slices.ContainsFunc(keys, func(k nostr.PubKey) bool {
@@ -419,7 +436,7 @@ func (m *model) checkAccess(ctx context.Context, t *rapid.T, s *Service, r acces
 			require.Equal(t, allowed[i] && h != "", permission.GetAllowed(), "channel check of %s in %q", p, h)
 			require.Equal(t, channel.ID, permission.GetChannelId())
 			require.Equal(t, channel.Version, permission.GetAclVersion())
-			e := &nostr.Event{Kind: nostr.KindChat}
+			e := &nostr.Event{Kind: nostr.KindChat, PubKey: p, CreatedAt: math.MaxInt64}
 			if h != "" {
 				e.Tags = nostr.Tags{{"h", h}}
 			}

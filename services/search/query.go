@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -60,19 +61,28 @@ func (s *Service) runQuery(
 	}
 	if req.GetWantCompleteness() && !slices.ContainsFunc(filters, func(f *nostr.Filter) bool { return f.Search != "" }) {
 		first, results, err := s.queryWithCompleteness(ctx, reader, filters, pages, channels)
-		if err != nil {
-			return nil, err
-		}
-		first.UnlistedChannels = unlisted
-		return chunk(send, first, rawEvents(merge(results)))
+		return respond(send, first, unlisted, merge(results), err)
 	}
 	start, ranked, results, err := s.query(ctx, reader, filters, pages, channels...)
-	if err != nil {
-		return nil, err
-	}
 	first := firstResponse(start, slices.ContainsFunc(slices.Concat(ranked, results), s.isTruncated(len(filters))))
+	return respond(send, first, unlisted, join(ranked, merge(results)), err)
+}
+
+// respond sends a query's events as chunk does. If the query failed, respond returns its error, but first sends
+// the events of an incomplete result. A client can therefore never take those for the whole result (P3).
+func respond(
+	send querymux.SendFunc, first *searchv1.QueryResponse, unlisted []string, found iter.Seq[*store.Event], failure error,
+) (*searchv1.QueryResponse, error) {
+	events := rawEvents(found)
+	if failure != nil && len(events) == 0 {
+		return nil, failure
+	}
 	first.UnlistedChannels = unlisted
-	return chunk(send, first, rawEvents(join(ranked, merge(results))))
+	last, err := chunk(send, first, events)
+	if err != nil || failure == nil {
+		return last, err
+	}
+	return nil, cmp.Or(send(last), failure)
 }
 
 func rawEvents(events iter.Seq[*store.Event]) (list [][]byte) {
@@ -107,26 +117,44 @@ func (s *Service) resume(
 
 // query runs filters in one snapshot and returns a result list for each filter that can match.
 // Full-text results are in ranked, by relevance. The others are in results, newest first. pages
-// must be empty or parallel to filters. channels are the candidates for start.Readable.
+// must be empty or parallel to filters. channels are the candidates for start.Readable. With an error from
+// store.Incomplete, it also returns what it has found.
 func (s *Service) query(
 	ctx context.Context, r access.Reader, filters []*nostr.Filter, pages []plan.Page, channels ...string,
 ) (start store.Start, ranked, results [][]store.Event, err error) {
 	budget := s.bytesPerFilter(len(filters))
 	var searches, others []plan.Plan
+	var rankings [][]store.Hit
+	var searchedSince int64
 	for i, f := range filters {
-		switch p, ok := planRows(f, r, pages, i, s.limit(f), budget); {
-		case !ok:
-		case f.Search != "":
+		if f.Search == "" {
+			if p, ok := planRows(f, r, pages, i, s.limit(f), budget); ok {
+				others = append(others, p)
+			}
+			continue
+		}
+		var page plan.Page
+		if len(pages) > 0 {
+			page = pages[i]
+		}
+		hits, since, err := s.rankedHits(ctx, r, f, page, budget)
+		if err != nil {
+			return store.Start{}, nil, nil, err
+		}
+		searchedSince = max(searchedSince, since)
+		if p, ok := planHits(hits, r); ok {
 			searches = append(searches, p)
-		default:
-			others = append(others, p)
+			rankings = append(rankings, hits)
 		}
 	}
 	start, results, err = s.store.Query(ctx, r, channels, slices.Concat(searches, others), s.metrics.queryObserver(ctx))
-	if err != nil {
+	if results == nil {
 		return store.Start{}, nil, nil, err
 	}
-	return start, results[:len(searches)], results[len(searches):], nil
+	for i, hits := range rankings {
+		sortAs(results[i], hits)
+	}
+	return start, results[:len(searches)], results[len(searches):], cmp.Or(err, store.Incomplete(searchedSince))
 }
 
 // planRows plans f, which is filter i of a query. pages is empty or has an entry for each filter.
@@ -246,12 +274,15 @@ func (s *Service) Count(ctx context.Context, req *searchv1.CountRequest) (resp *
 	if err != nil {
 		return nil, err
 	}
-	if offset, ok := hll.Offset(filters); ok {
+	if offset, ok := hll.Offset(filters); ok && filters[0].Search == "" {
 		return s.countWithSketch(ctx, reader, filters[0], offset)
 	}
 	n, err := s.count(ctx, reader, filters)
 	if err != nil {
 		return nil, err
+	}
+	if n > s.cfg.MaxCount {
+		return nil, s.countTooLarge()
 	}
 	return &searchv1.CountResponse{Count: uint64(n)}, nil
 }
@@ -282,28 +313,40 @@ func (s *Service) countTooLarge() error {
 		fmt.Sprintf("count filter requires narrower constraints (maximum %d events)", s.cfg.MaxCount))
 }
 
-// count counts the distinct events that filters match.
+// count counts the distinct events that filters match. Any result above Config.MaxCount stands for too many.
 func (s *Service) count(ctx context.Context, r access.Reader, filters []*nostr.Filter) (int, error) {
 	tooMany := s.cfg.MaxCount + 1
-	build := plan.Count
-	if len(filters) > 1 {
-		build = plan.IDs
+	if len(filters) == 1 && filters[0].Search == "" {
+		p, ok := plan.Count(filters[0], r, tooMany)
+		if !ok {
+			return 0, nil
+		}
+		return s.store.Count(ctx, p, s.metrics.countObserver(ctx))
 	}
-	plans := make([]plan.Plan, 0, len(filters))
+	seen := map[nostr.ID]bool{}
+	add := func(ids []nostr.ID) {
+		for _, id := range ids {
+			seen[id] = true
+		}
+	}
+	var plans []plan.Plan
 	for _, f := range filters {
-		if p, ok := build(f, r, tooMany); ok {
+		if f.Search != "" {
+			ids, err := s.matchingIDs(ctx, r, f, tooMany)
+			if err != nil {
+				return 0, err
+			}
+			add(ids)
+		} else if p, ok := plan.IDs(f, r, tooMany); ok {
 			plans = append(plans, p)
 		}
 	}
 	if len(plans) == 0 {
-		return 0, nil
+		return len(seen), nil
 	}
-	n, err := s.store.Count(ctx, plans, len(filters) == 1, tooMany, s.metrics.countObserver(ctx))
-	if err != nil {
-		return 0, err
+	lists, err := s.store.IDs(ctx, plans, s.metrics.countObserver(ctx))
+	for _, ids := range lists {
+		add(ids)
 	}
-	if n >= tooMany {
-		return 0, s.countTooLarge()
-	}
-	return n, nil
+	return len(seen), err
 }

@@ -28,6 +28,7 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/directory"
 	"github.com/apiary-relay/apiary/services/search/internal/index"
+	"github.com/apiary-relay/apiary/services/search/internal/plan"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
@@ -75,6 +76,7 @@ type Service struct {
 	querySlots, accessSlots, resolveSlots *limit.Shares
 	requests                              *semaphore.Weighted // counts the requests in flight, for Drain
 	metrics                               *metrics
+	textBudget                            plan.Step
 	index                                 *index.Index // nil without a bus
 }
 
@@ -119,7 +121,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		accessSlots:  limit.NewShares(deps.Meter, "search.access-checks", limit.FairQueue(int(cfg.MaxRequests))),
 		resolveSlots: limit.NewShares(deps.Meter, "search.host-lookups", limit.FairQueue(int(cfg.MaxRequests))),
 		requests:     semaphore.NewWeighted(math.MaxInt64),
-		metrics:      m, index: ix,
+		metrics:      m, index: ix, textBudget: defaultTextBudget,
 	}
 	s.queries = querymux.NewServer(s.runQuery, deps.Draining, deps.Log, deps.Tracer)
 	s.handler, err = s.buildHandler(deps)

@@ -64,37 +64,46 @@ func (s *Service) SearchText(
 		return nil, err
 	}
 	resp = &searchv1.SearchTextResponse{NextCursor: w.cursorAfter(len(page)), AnyWord: c.AnyWord}
+	if len(page) == len(w.hits) {
+		resp.SearchedSince = w.stoppedAt
+	}
 	resp.Hits, err = highlight(fulltext.Parse(f.Search, req.GetPrefix()), page, events)
 	return resp, err
 }
 
-// readWindow returns the hits that remain in the cursor's window.
+// readWindow returns the hits that remain in the cursor's window. A new window ends with the first step that
+// fills a page, even if it has room for more.
 func (s *Service) readWindow(
 	ctx context.Context, r access.Reader, f *nostr.Filter, req *searchv1.SearchTextRequest, c textCursor, limit int,
 ) (window, error) {
-	page := plan.Page{Prefix: req.GetPrefix(), RankedAt: c.RankedAt}
-	if !c.After.ID.IsZero() && (f.Until == nil || *f.Until >= c.After.CreatedAt) {
-		f.Until = &c.After.CreatedAt
-		page.After = c.After.ID[:]
-	}
 	size := plan.RankWindow
 	if req.GetRecent() {
 		size = limit
 	}
-	if !c.Oldest.ID.IsZero() {
+	wanted := size + 1 // the extra hit detects another window
+	resumed := !c.Oldest.ID.IsZero()
+	if resumed {
 		size += windowSlack
 	}
-	p, ok := plan.Hits(f, r, page, size+1) // the extra hit detects another window
-	if !ok {
-		return window{}, nil
+	scan := s.newTextScan(r, f, plan.Page{Prefix: req.GetPrefix(), RankedAt: c.RankedAt}, c.After)
+	var hits []store.Hit
+	for enough := false; !enough && scan.canStep(); {
+		if len(hits) >= wanted { // the window has grown since its first page
+			wanted = size + 1
+		}
+		found, err := scan.step(ctx, wanted-len(hits))
+		if err != nil {
+			return window{}, err
+		}
+		hits = append(hits, found...)
+		enough = len(hits) > size || resumed && byTime(scan.position, c.Oldest) >= 0 || !resumed && len(hits) >= limit
 	}
-	hits, err := s.store.Hits(ctx, p, s.metrics.queryObserver(ctx))
 	if req.GetRecent() {
 		for i := range hits {
 			hits[i].Score = 0
 		}
 	}
-	return newWindow(c, hits, size), err
+	return newWindow(c, hits, size, scan), nil
 }
 
 // loadHits returns the JSON of the events and edits in page. It shortens page to fit maxHitBytes.
@@ -120,7 +129,8 @@ func (s *Service) loadHits(
 	}
 }
 
-// fetch runs plan.Rows for one filter, and returns the events and their total size.
+// fetch runs plan.Rows for one filter, and returns the events and their total size. It also returns them with an
+// error from store.Incomplete.
 func (s *Service) fetch(
 	ctx context.Context, r access.Reader, f *nostr.Filter, limit int, maxBytes int64,
 ) (events []store.Event, size int64, err error) {

@@ -65,28 +65,39 @@ func parseTextCursor(text string, now int64) (textCursor, error) {
 type window struct {
 	cursor textCursor
 	hits   []store.Hit // in order of score
-	more   bool        // older matches follow the window
+	more   bool        // older matches may follow the window
+	// stoppedAt is the result of textScan.stoppedAt if the window ends there.
+	stoppedAt int64
 }
 
 func (w *window) isEmpty() bool { return len(w.hits) == 0 && !w.more }
 
-// newWindow builds a window of up to size hits from the matches after c.After, newest first.
-func newWindow(c textCursor, hits []store.Hit, size int) window {
+// newWindow builds a window of up to size hits from the matches after c.After that scan has found, newest first.
+func newWindow(c textCursor, hits []store.Hit, size int, scan *textScan) window {
 	n := min(size, len(hits))
 	resumed := !c.Oldest.ID.IsZero()
 	for resumed && n > 0 && byTime(keyOf(hits[n-1]), c.Oldest) > 0 {
 		n--
 	}
-	if n > 0 {
+	w := window{more: n < len(hits) || !scan.done}
+	switch {
+	case n == len(hits) && w.more && (!resumed || byTime(scan.position, c.Oldest) <= 0):
+		c.Oldest = scan.position
+		w.stoppedAt = scan.stoppedAt()
+	case n > 0:
 		c.Oldest = keyOf(hits[n-1])
-		if c.After.ID.IsZero() { // leave out messages that arrive after the first page
-			c.After = hitKey{CreatedAt: hits[0].CreatedAt + 1, ID: nostr.ID(bytes.Repeat([]byte{0xff}, len(nostr.ID{})))}
-		}
 	}
-	w := window{cursor: c, more: n < len(hits)}
+	if n > 0 && c.After.ID.IsZero() { // leave out messages that arrive after the first page
+		c.After = hitKey{CreatedAt: hits[0].CreatedAt + 1, ID: lastID}
+	}
+	w.cursor = c
 	w.hits = slices.DeleteFunc(hits[:n], func(h store.Hit) bool { return resumed && byScore(keyOf(h), c.Last) <= 0 })
-	slices.SortFunc(w.hits, func(a, b store.Hit) int { return byScore(keyOf(a), keyOf(b)) })
+	sortByScore(w.hits)
 	return w
+}
+
+func sortByScore(hits []store.Hit) {
+	slices.SortFunc(hits, func(a, b store.Hit) int { return byScore(keyOf(a), keyOf(b)) })
 }
 
 // cursorAfter returns the cursor that follows the first n hits, or "" if no matches remain.

@@ -48,6 +48,8 @@ const (
 
 // Codes for the form of a request.
 const (
+	// Incomplete (400) means that a read has used up its budget. The message says how to continue.
+	Incomplete Code = "incomplete"
 	// UnknownParameter (400) means that the operation has no such query parameter or body field.
 	UnknownParameter Code = "unknown_parameter"
 	// UnknownRoute (404) means that no community has the hostname, or that no operation has the path.

@@ -1455,6 +1455,22 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/turns/{turn}/narrow:
+    post:
+      operationId: NarrowTurn
+      tags: [turn]
+      summary: Removes channels and repositories from what a running turn can read
+      description: 'It never adds any. A harness calls it before the turn reads anything, so that the turn has no more access than the turns that wrote its files. Caller: member. Maximum body: 32 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
+      parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/TurnSources'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/turns/{turn}/output:
     get:
       operationId: GetTurnOutput
@@ -3546,6 +3562,7 @@ components:
         - credential_ended
         - key_not_held
         - recent_sign_in_required
+        - incomplete
         - unknown_parameter
         - unknown_route
         - method_not_allowed
@@ -3624,6 +3641,7 @@ components:
         - `credential_ended` (401) means that the session or API token is unknown, has expired or was revoked.
         - `key_not_held` (403) means that the relay cannot sign for the caller, because it does not hold the key.
         - `recent_sign_in_required` (403) means that the session is too old for the operation. Sign in again.
+        - `incomplete` (400) means that a read has used up its budget. The message says how to continue.
         - `unknown_parameter` (400) means that the operation has no such query parameter or body field.
         - `unknown_route` (404) means that no community has the hostname, or that no operation has the path.
         - `method_not_allowed` (405) means that the path does not support the method.
@@ -5473,6 +5491,9 @@ components:
         any_word:
           type: boolean
           description: any_word is true if no event has all of the query's words. Each hit then has at least one word.
+        searched_since:
+          type: integer
+          description: searched_since is set if the search stopped at its budget. Events from before this time, in Unix seconds, have not been searched yet. next_cursor continues with them.
       type: object
       required: [hits]
       description: SearchPage is a page of matches.
@@ -5996,6 +6017,9 @@ components:
         shared:
           type: boolean
           description: shared is true if others than its owner may prompt the agent. One person must then not get all of its slots.
+        workflow:
+          type: string
+          description: workflow is the id of the workflow that wrote the first prompt, if any. Other people may have chosen parts of that prompt, so the turn must not share files with the turns that asker has prompted in person.
         template:
           type: string
           description: template is the text that a workflow's owner wrote, if the prompt is from a workflow.
@@ -6084,7 +6108,7 @@ components:
           description: waiting is true while one of the turn's approvals is pending. The approval's deadline then replaces any timeout of the harness.
         yield:
           type: boolean
-          description: yield is true if the asker has sent a newer prompt in the conversation. The harness should let the running command complete, and then finish the turn with TurnResult.Yielded.
+          description: yield is true if the asker has sent a newer prompt in the conversation. The harness should let the running command complete, and then finish the turn with TurnResult.Yielded. It should not wait for an approval.
       type: object
       required: [stop]
       description: TurnOrder tells a harness whether to go on.
@@ -6162,6 +6186,18 @@ components:
       type: object
       required: [text, input_tokens, output_tokens]
       description: TurnResult is the outcome of a turn.
+    TurnSources:
+      properties:
+        channels:
+          items: {type: string}
+          type: array
+          description: channels are IDs from Turn.Channels. The turn's own channel always remains.
+        repositories:
+          items: {type: string}
+          type: array
+          description: repositories are names from Turn.Repositories. The channel of each must be in channels.
+      type: object
+      description: TurnSources lists what a turn may continue to read.
     TurnStatus:
       properties:
         turn:

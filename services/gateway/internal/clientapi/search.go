@@ -35,7 +35,10 @@ func (a *API) searchText(
 	if err != nil {
 		return out, err
 	}
-	result := api.SearchPage{Hits: []api.SearchHit{}, NextCursor: resp.GetNextCursor(), AnyWord: resp.GetAnyWord()}
+	result := api.SearchPage{
+		Hits: []api.SearchHit{}, NextCursor: resp.GetNextCursor(), AnyWord: resp.GetAnyWord(),
+		SearchedSince: resp.GetSearchedSince(),
+	}
 	for _, h := range resp.GetHits() {
 		hit := api.SearchHit{Event: h.GetEvent(), Edit: h.GetEdit(), Snippet: []api.Fragment{}}
 		for _, part := range h.GetSnippet() {

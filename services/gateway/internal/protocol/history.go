@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
@@ -44,7 +45,8 @@ func (s *Socket) sendHistory(
 		result, err = s.srv.Queries.Run(ctx, s.caller(p), plan, after, func(raw []byte) error { return h.add(ctx, raw) })
 		return err
 	})
-	if err != nil {
+	// The client continues an incomplete result from where it stopped, so it needs all events up to there.
+	if err != nil && fault.CodeOf(err) != errcode.Incomplete {
 		return result, cmp.Or(context.Cause(ctx), err)
 	}
 	for len(h.overflow) > 0 {
@@ -55,7 +57,7 @@ func (s *Socket) sendHistory(
 			return result, err
 		}
 	}
-	return result, nil
+	return result, err
 }
 
 // withQuerySlot calls f within the connection's limit on concurrent queries.

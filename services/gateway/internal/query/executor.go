@@ -96,7 +96,9 @@ type Executor struct {
 	Deps
 
 	slots *limit.Shares
-	polls pollQueue
+	// searches limits the slots that full-text searches hold.
+	searches *limit.Shares
+	polls    pollQueue
 	// stalledUntil is the time given to the latest call of NoteStall.
 	stalledUntil atomic.Pointer[time.Time]
 }
@@ -107,9 +109,14 @@ func New(cfg Config, deps Deps) *Executor {
 		limit.Cap{Per: perReader, Max: int64(max(cfg.MaxQueries/4, minPersonSlots))},
 		limit.Cap{Per: limit.Total, Max: int64(cfg.MaxQueries)},
 	))
+	searchSlots := int64(max(cfg.MaxQueries/4, 2))
+	searches := limit.NewShares(deps.Metrics.Meter(), "gateway.searches", limit.Capped(
+		limit.Cap{Per: perReader, Max: searchSlots / 2},
+		limit.Cap{Per: limit.Total, Max: searchSlots},
+	))
 	e := &Executor{
-		cfg: cfg, Deps: deps, slots: slots,
-		polls: pollQueue{next: map[tenant.ID]*pollBatch{}, polling: map[limit.QuotaOwner]bool{}},
+		cfg: cfg, Deps: deps, slots: slots, searches: searches,
+		polls:    pollQueue{next: map[tenant.ID]*pollBatch{}, polling: map[limit.QuotaOwner]bool{}},
 	}
 	slots.ObserveWait = e.observeSlotWait
 	return e
@@ -220,6 +227,11 @@ func (e *Executor) stream(
 ) (first *searchv1.QueryResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
 	defer cancel()
+	share, err := e.acquireSearch(ctx, c, req.GetFilters()...)
+	if err != nil {
+		return nil, err
+	}
+	defer share.Release()
 	slot, err := e.slots.Acquire(ctx, c.QuotaOwner(), 1)
 	if err != nil {
 		return nil, err
@@ -278,6 +290,11 @@ func (e *Executor) RunCount(ctx context.Context, c Caller, plan *Plan) (n uint64
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
 	defer cancel()
+	share, err := e.acquireSearch(ctx, c, plan.filters...)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer share.Release()
 	slot, err := e.slots.Acquire(ctx, c.QuotaOwner(), 1)
 	if err != nil {
 		return 0, nil, err

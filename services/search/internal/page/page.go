@@ -104,7 +104,7 @@ func (b *builder) readHistory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	found, err := timeline.Page(ctx, conn, b.Reader, *b.History)
+	found, err := timeline.Page(ctx, conn, b.Reader, *b.History, b.snapshot.Budget())
 	if err != nil {
 		return err
 	}

@@ -35,30 +35,27 @@ func TestRows_ChoosesShape(t *testing.T) {
 		}},
 		{"address/rows", nostr.Filter{Kinds: []nostr.Kind{0, 10002, 30023}, Authors: keys(3)}},
 		{"address+tags/rows", nostr.Filter{Kinds: []nostr.Kind{30023}, Authors: keys(3), Tags: tags(tag('d', "x"))}},
-		{"authors/rows", nostr.Filter{Kinds: []nostr.Kind{0, 1}, Authors: keys(3)}},
-		{"authors.stepped/rows", nostr.Filter{Kinds: []nostr.Kind{0}, Authors: keys(maxAddresses + 1)}},
-		{"authors/rows", nostr.Filter{Kinds: []nostr.Kind{0}, Authors: keys(maxAddresses + 1), Since: new(int64)}},
+		{"authors.kinds/rows", nostr.Filter{Kinds: []nostr.Kind{0, 1}, Authors: keys(3)}},
+		{"authors.stepped/rows", nostr.Filter{Kinds: []nostr.Kind{0}, Authors: keys(maxPairs + 1)}},
+		{"authors/rows", nostr.Filter{Kinds: []nostr.Kind{0}, Authors: keys(maxPairs + 1), Since: new(int64)}},
 		{"tag+audience/rows", nostr.Filter{Tags: tags(e)}},
 		{"tag+tags+audience/rows", nostr.Filter{Tags: tags(p2, e)}},
 		{"tag+tags+channel/rows", nostr.Filter{Kinds: []nostr.Kind{9}, Authors: keys(1), Tags: tags(k, p2, e, h)}},
 		{"tag.many+channel+audience/rows", nostr.Filter{Tags: tags(p2, h)}},
 		{"tag/rows", nostr.Filter{Kinds: []nostr.Kind{1}, Tags: tags(tag('e', "x", "x"))}},
-		{"action/rows", nostr.Filter{Kinds: []nostr.Kind{40007}, Tags: tags(tag('p', "x"))}},
-		{"action+tags+channel/rows", nostr.Filter{Kinds: []nostr.Kind{46010, 40007}, Tags: tags(h, k, tag('p', "x"))}},
-		{"tag.many/rows", nostr.Filter{Kinds: []nostr.Kind{40007}, Tags: tags(p2)}},
+		{"tag.kinds/rows", nostr.Filter{Kinds: []nostr.Kind{40007}, Tags: tags(tag('p', "x"))}},
+		{"tag.kinds+tags+channel/rows", nostr.Filter{Kinds: []nostr.Kind{46010, 40007}, Tags: tags(h, k, tag('p', "x"))}},
+		{"tag.many.kinds/rows", nostr.Filter{Kinds: []nostr.Kind{40007}, Tags: tags(p2)}},
 		{"tag/rows", nostr.Filter{Kinds: []nostr.Kind{40007, 9}, Tags: tags(tag('p', "x"))}},
-		{"channel+channel+audience/rows", nostr.Filter{Authors: keys(1), Tags: tags(h)}},
+		{"channel.authors+channel+audience/rows", nostr.Filter{Authors: keys(1), Tags: tags(h)}},
+		{"channel+channel+audience/rows", nostr.Filter{Authors: keys(fewValues + 1), Tags: tags(h)}},
 		{"channel.kinds+tags+channel/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Tags: tags(k, h)}},
 		{"channel+channel/rows", nostr.Filter{Kinds: []nostr.Kind{9, 39002}, Tags: tags(h)}},
-		{"authors+tags/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Authors: keys(1), Tags: tags(k)}},
-		{"tag/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Tags: tags(k)}},
+		{"authors.kinds+tags/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Authors: keys(1), Tags: tags(k)}},
+		{"tag.kinds/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Tags: tags(k)}},
 		{"kinds+audience/rows", nostr.Filter{Kinds: []nostr.Kind{1, 1059}}},
 		{"address+audience/rows", nostr.Filter{Kinds: []nostr.Kind{30175, 30300}, Authors: []nostr.PubKey{{1}}}},
 		{"time+audience/rows", nostr.Filter{}},
-		{"text+audience/rows", nostr.Filter{Search: "bees"}},
-		{"text+tags+channel/rows", nostr.Filter{
-			IDs: []nostr.ID{{1}}, Kinds: []nostr.Kind{9}, Tags: tags(h, e), Search: "bees",
-		}},
 	} {
 		t.Run(tt.want, func(t *testing.T) {
 			got, ok := Rows(&tt.filter, access.Reader{Community: 1}, 10, 1000)
@@ -73,7 +70,6 @@ func TestPlan_SkipsUnsatisfiableFilters(t *testing.T) {
 	for name, f := range map[string]nostr.Filter{
 		"empty list":        {MatchesNothing: true},
 		"since after until": {Since: &two, Until: &one},
-		"no search terms":   {Search: "language:en"},
 		"invalid channel IDs": {
 			Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"a b", "", "\x00", strings.Repeat("a", 65)}}},
 		},
@@ -85,6 +81,8 @@ func TestPlan_SkipsUnsatisfiableFilters(t *testing.T) {
 	}
 	_, ok := Rows(&nostr.Filter{}, access.Reader{Community: 1}, 0, 1000)
 	require.False(t, ok, "limit 0")
+	_, ok = Hits(&nostr.Filter{Search: "language:en"}, access.Reader{Community: 1}, Page{}, 10, Step{})
+	require.False(t, ok, "no search terms")
 }
 
 // Every filter must map to one of the fixed statements, with all parameters bound.
@@ -100,6 +98,7 @@ func TestPlan_UsesKnownStatements(t *testing.T) {
 			func(f *nostr.Filter, r access.Reader) (Plan, bool) { return Rows(f, r, 10, math.MaxInt64) },
 			func(f *nostr.Filter, r access.Reader) (Plan, bool) { return Count(f, r, 10) },
 			func(f *nostr.Filter, r access.Reader) (Plan, bool) { return IDs(f, r, 10) },
+			func(f *nostr.Filter, r access.Reader) (Plan, bool) { return Hits(f, r, Page{}, 10, Step{}) },
 		} {
 			p, ok := build(&f, access.Reader{Community: 1})
 			if !ok {

@@ -14,18 +14,19 @@
 // table selects the driver:
 //
 //	driver   filter has                            indexes
-//	text     a NIP-50 query                        documents_time, documents_words (GIN)
+//	text     a NIP-50 query                        documents_time, documents_segments (GIN)
 //	ids      IDs                                   events_id
 //	address  authors, and only replaceable or      addresses_pkey, events_id
 //	         addressable kinds
-//	action   one #p, and only needs-action kinds   event_tags_action, events_pkey
-//	tag      a selective tag other than #h         event_tags_key, events_pkey
-//	channel  #h, and kinds other than 9            channels_h_key, events_channel_kind
-//	channel  #h                                    channels_h_key, events_channel
-//	authors  authors                               events_author
-//	tag      an unselective tag (#k, #l)           event_tags_key, events_pkey
+//	tag      a selective tag other than #h         event_tags_key or event_tags_kind, events_pkey
+//	channel  #h and a few authors                  channels_h_key, events_channel_author
+//	channel  #h                                    channels_h_key, events_channel or events_channel_kind
+//	authors  authors                               events_author or events_author_kind
+//	tag      an unselective tag (#k, #l)           event_tags_key or event_tags_kind, events_pkey
 //	kinds    kinds                                 events_kind
 //	time     none of the above                     events_time
+//
+// An index whose name ends in _kind serves a filter whose kinds do not include chat messages.
 //
 // The table cannot know whether a tag is rarer than a channel. If a filter offers several of the drivers
 // tag, channel, authors and kinds, [Plan.Refine] counts their index entries and takes the cheapest.
@@ -40,6 +41,11 @@
 // keeps the newest overall. If that could read many rows, the statement is stepped: it tries the
 // last day, then the last 30 days, then the rest, and stops once it reaches the limit.
 //
+// # Budgets
+//
+// A scan that reads many entries without filling its page overruns. [Plan.Walk] then tries the reader's
+// channels, and longer and longer ranges of time, until the page is full or the budget is used up (ADR 192).
+//
 // # Planner control
 //
 // Each statement has only one good plan, and statistics describe neither a new table nor a single
@@ -49,10 +55,9 @@
 //
 // # Full-text search
 //
-// A search drops the matches in unreadable channels first, and ranks the rest in groups of RankWindow.
-// The caller must first resolve the from:
-// and in: operators into the filter's authors and channels. Indexing is asynchronous, but results
-// are read from the events table, so deleted events never appear.
+// [Hits] finds the next matches, newest first, in one segment of time after another (ADR 191). The caller ranks
+// them, and must first resolve the from: and in: operators into the filter's authors and channels. Indexing is
+// asynchronous, but each match is looked up in the events table, so deleted events never appear.
 //
 // # Semantics
 //

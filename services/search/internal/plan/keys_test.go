@@ -11,11 +11,19 @@ import (
 
 var sweep = flag.Bool("sweep", false, "check plans at table sizes 10% apart, up to 50,000 rows")
 
-// driverIndexes holds the indexes of which each driver reads a range.
-var driverIndexes = [numDrivers][]string{
-	DriverAddress: {"addresses_pkey"}, DriverTag: {"event_tags_key"}, DriverChannel: {"events_channel"},
-	DriverAuthors: {"events_author"}, DriverKinds: {"events_kind"}, DriverTime: {"events_time"},
-	DriverAction: {"event_tags_action"}, DriverLog: {"events_pkey", "entries_pkey"},
+// sourceIndexes holds the indexes of which each source reads a range.
+var sourceIndexes = map[Shape][]string{
+	{Driver: DriverAddress}:                 {"addresses_pkey"},
+	{Driver: DriverTag}:                     {"event_tags_key"},
+	{Driver: DriverTag, ByKind: true}:       {"event_tags_kind"},
+	{Driver: DriverChannel}:                 {"events_channel"},
+	{Driver: DriverChannel, ByKind: true}:   {"events_channel_kind"},
+	{Driver: DriverChannel, ByAuthor: true}: {"events_channel_author"},
+	{Driver: DriverAuthors}:                 {"events_author"},
+	{Driver: DriverAuthors, ByKind: true}:   {"events_author_kind"},
+	{Driver: DriverKinds}:                   {"events_kind"},
+	{Driver: DriverTime}:                    {"events_time"},
+	{Driver: DriverLog}:                     {"events_pkey", "entries_pkey"},
 }
 
 // The filters' statements are generated, not declared. Full-text search needs bitmap scans, and has
@@ -31,11 +39,11 @@ func TestShapes_KeepTheirKeys(t *testing.T) {
 		if s.Driver == DriverText || s.Tags || !s.Audience {
 			continue
 		}
-		d := &stmt.Declaration{Source: s.String(), SQL: statementOf(s).sql, Uses: driverIndexes[s.Driver]}
-		if s.ByKind {
-			d.Uses = []string{"events_channel_kind"}
+		uses := sourceIndexes[Shape{Driver: s.Driver, ByKind: s.ByKind, ByAuthor: s.ByAuthor}]
+		if s.Outside {
+			uses = []string{uses[0], "events_outside"}
 		}
-		list = append(list, d)
+		list = append(list, &stmt.Declaration{Source: s.String(), SQL: statementOf(s).sql, Uses: uses})
 	}
 	sizes := []int{30, 1000}
 	if *sweep {

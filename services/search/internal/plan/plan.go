@@ -22,28 +22,35 @@ type Plan struct {
 	// Args are the positional arguments.
 	Args []any
 
-	// choice is set until Refine has run, if another driver could be cheaper.
-	choice *choice
-	// subscribed is the argument of CheckChannels.
-	subscribed []string
+	// request is nil for a plan from Resume, whose driver is fixed.
+	request *request
+	// refined is true once Refine has run.
+	refined bool
 }
 
 // CheckChannels makes a plan from Rows also return which of the channels the reader can read.
 func (p *Plan) CheckChannels(channels []string) {
-	p.subscribed = channels
+	p.request.args["subscribed"] = channels
 	p.Args[slices.Index(statementOf(p.Shape).params, "subscribed")] = channels
 }
 
-// maxAddresses is the maximum number of (kind, author) pairs for DriverAddress. Above it, an
-// ordered index scan is cheaper.
-const maxAddresses = 4096
+// AvoidNewIndexes replaces p with a plan that needs none of schema.Indexes, which an upgrade builds in the
+// background. Call it before Refine.
+func (p *Plan) AvoidNewIndexes() {
+	if q := p.request; q != nil && !q.oldIndexes {
+		q.oldIndexes = true
+		*p = q.plan(q.firstScan())
+	}
+}
 
 // Rows plans a query for up to limit events. The result ends with the event that brings the total
-// JSON size to maxBytes or more. It returns false if nothing can match.
+// JSON size to maxBytes or more. It returns false if nothing can match. The filter must have no search
+// query; only Hits accepts one.
 //
 // Each row has whether the server is a standby, the epoch and seq of the community's head, an
 // event's created_at, ID and body, and, only in the first row, the result of CheckChannels. If no
-// event matches, there is one row whose event columns are NULL.
+// event matches, there is one row whose event columns are NULL. A row whose ID is empty is no event: it
+// says that a scan has overrun. The caller must then discard all rows and call [Plan.NoteOverrun].
 func Rows(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Plan, bool) {
 	return build(f, r, outRows, limit, maxBytes)
 }
@@ -51,7 +58,7 @@ func Rows(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Plan, bo
 // Page holds pagination and matching options.
 type Page struct {
 	// After is an optional event ID. Events created exactly at the filter's Until match only if their
-	// ID is greater. For full-text search, only Hits supports it.
+	// ID is greater.
 	After []byte
 	// Offset is the number of events to skip. It must not be negative.
 	Offset int
@@ -62,6 +69,8 @@ type Page struct {
 	Prefix bool
 	// RankedAt is the time from which recency is scored, in Unix seconds. It defaults to the reader's.
 	RankedAt int64
+
+	step Step // the argument of Hits
 }
 
 // PagedRows is like Rows but applies page.
@@ -81,8 +90,8 @@ func IDs(f *nostr.Filter, r access.Reader, limit int) (Plan, bool) {
 	return build(f, r, outIDs, limit, 0)
 }
 
-// Keys plans a query for the created_at and ID of the newest limit events. The filter must have no
-// search query. It returns false if nothing can match.
+// Keys plans a query for the created_at and ID of the newest limit events. It returns false if
+// nothing can match.
 func Keys(f *nostr.Filter, r access.Reader, limit int) (Plan, bool) {
 	return build(f, r, outKeys, limit, 0)
 }
@@ -113,68 +122,17 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 		s.TopLevel = page.TopLevel
 		a.addPage(page, rows)
 	}
-	q := &request{shape: s, args: a, tags: tagsOf(f), kinds: f.Kinds, now: r.Now}
-	first := scan{driver: chooseDriver(f, q.channels(), q.tags)}
-	if first.driver == DriverText && !a.addText(f, r, page, out) {
+	q := &request{
+		shape: s, args: a, tags: tagsOf(f), kinds: f.Kinds, channels: a["channels"].([]string), now: r.Now,
+		rows: int64(rows),
+	}
+	if out == outHits && !a.addText(f, r, page) {
 		return Plan{}, false
 	}
-	a.addRange("", a["since"].(int64), a["until"].(int64))
-	p := q.plan(first)
-	if scans := q.scans(first); len(scans) > 1 {
-		p.choice = &choice{request: q, scans: scans}
-	}
-	return p, true
-}
-
-// request is a query whose driver is still open.
-type request struct {
-	shape Shape
-	args  arguments
-	tags  []condition
-	kinds []nostr.Kind
-	now   int64
-}
-
-func (q *request) channels() []string { return q.args["channels"].([]string) }
-
-// scan is a driver. For DriverTag and DriverAction, tag is an index into request.tags.
-type scan struct {
-	driver Driver
-	tag    int
-}
-
-// plan returns the plan that produces its candidates with c.
-func (q *request) plan(c scan) Plan {
-	s, a := q.drive(c)
-	if s.out == outRows && s.Driver.canStep() && !s.TopLevel &&
-		int64(a.driverValues(s.Driver))*a["limit"].(int64) >= stepThreshold &&
-		a["since"].(int64) < a.lastTime(q.now)-firstStep {
-		s.Stepped = true
-		a.addSteps(q.now)
-	}
-	return a.bind(s)
-}
-
-// drive returns the shape and the arguments for c. The arguments are valid until the next call.
-func (q *request) drive(c scan) (Shape, arguments) {
-	s := q.shape
-	s.Driver = c.driver
-	a := q.args
-	tags := q.tags
-	switch s.Driver {
-	case DriverTag, DriverAction:
-		s.MultiValue = len(tags[c.tag].values) > 1
-		a["value"] = tags[c.tag].values[0]
-		a["values"] = tags[c.tag].values
-		tags = slices.Concat(tags[:c.tag], tags[c.tag+1:])
-	case DriverChannel:
-		s.ByKind = !s.TopLevel && scansByKind(q.kinds, q.channels())
-	case DriverAuthors:
-		a["authorkeys"] = authorKeys(a["authors"].([][]byte))
-	default:
-	}
-	s.Tags = a.addTags(tags)
-	return s, a
+	q.since = a["since"].(int64)
+	q.until = a["until"].(int64)
+	q.restrict(q.since, true)
+	return q.plan(q.firstScan()), true
 }
 
 // prepare returns the parts of the shape and the arguments that do not depend on the driver. It
@@ -199,6 +157,7 @@ func prepare(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Shape
 		"channels":   channels,
 		"subscribed": []string(nil),
 		"limit":      int64(limit),
+		"offset":     int64(0),
 		"bytes":      maxBytes,
 	}, true
 }
@@ -258,20 +217,27 @@ const (
 	secondStep = 30 * firstStep
 )
 
-// driverValues returns the number of values that d scans separately.
-func (a arguments) driverValues(d Driver) int {
-	switch d {
+// driverValues returns the number of ranges of an index that s scans separately.
+func (a arguments) driverValues(s Shape) int {
+	n := 1
+	switch s.Driver {
 	case DriverChannel:
-		return len(a["channels"].([]string))
+		n = len(a["channels"].([]string))
 	case DriverAuthors:
-		return len(a["authors"].([][]byte))
+		n = len(a["authors"].([][]byte))
 	case DriverKinds:
-		return len(a["kinds"].([]int32))
+		n = len(a["kinds"].([]int32))
 	case DriverTag:
-		return len(a["values"].([][]byte))
+		n = len(a["values"].([][]byte))
 	default:
-		return 1
 	}
+	switch {
+	case s.ByKind:
+		return n * len(a["kinds"].([]int32))
+	case s.ByAuthor:
+		return n * len(a["authors"].([][]byte))
+	}
+	return n
 }
 
 // lastTime returns the time from which the steps look back. A filter that fits in the first step, as an
@@ -290,41 +256,6 @@ func (a arguments) addSteps(now int64) {
 	a.addRange("1", max(since, first), until)
 	a.addRange("2", max(since, second), min(until, first-1))
 	a.addRange("3", since, min(until, second-1))
-}
-
-// chooseDriver selects the first driver as described in the package comment. DriverTag and DriverAction
-// scan tags[0].
-func chooseDriver(f *nostr.Filter, channels []string, tags []condition) Driver {
-	switch {
-	case f.Search != "":
-		return DriverText
-	case len(f.IDs) > 0:
-		return DriverIDs
-	case len(f.Authors) > 0 && allAddressed(f.Kinds) && len(f.Kinds)*len(f.Authors) <= maxAddresses:
-		return DriverAddress
-	case len(tags) > 0 && isAction(&tags[0], f.Kinds):
-		return DriverAction
-	case len(tags) > 0 && !tags[0].unselective:
-		return DriverTag
-	case channels != nil:
-		return DriverChannel
-	case len(f.Authors) > 0:
-		return DriverAuthors
-	case len(tags) > 0:
-		return DriverTag
-	case len(f.Kinds) > 0:
-		return DriverKinds
-	default:
-		return DriverTime
-	}
-}
-
-// maxKindScans is the maximum number of (channel, kind) pairs that a query scans separately.
-const maxKindScans = 4096
-
-// scansByKind reports whether events_channel_kind can serve a filter. That index omits chat messages.
-func scansByKind(kinds []nostr.Kind, channels []string) bool {
-	return len(kinds) > 0 && len(kinds)*len(channels) <= maxKindScans && !slices.Contains(kinds, nostr.KindChat)
 }
 
 // allAddressed reports whether kinds is non-empty and all are replaceable or addressable.
@@ -383,12 +314,6 @@ func isUnselective(name byte) bool {
 		return true
 	}
 	return false
-}
-
-// isAction reports whether the partial index event_tags_action can serve c and kinds.
-func isAction(c *condition, kinds []nostr.Kind) bool {
-	return c.name == "p" && len(c.values) == 1 && len(kinds) > 0 &&
-		!slices.ContainsFunc(kinds, func(k nostr.Kind) bool { return kind.Of(k).Feeds&kind.NeedsAction == 0 })
 }
 
 // channelsOf returns the valid channel IDs in #h, or nil if f has no #h. It returns false if #h

@@ -16,22 +16,15 @@ const (
 	valueCost = 4
 	// trivialCost is the cost below which no other driver is worth a probe.
 	trivialCost = 64
-	// maxTagScans is the number of tag conditions that are considered as drivers.
-	maxTagScans = 3
 )
 
 // budgets holds the cost up to which each round of probes counts. A probe reads only the index, at about
 // 200 entries per buffer, unless the table's pages have not been vacuumed yet.
 var budgets = []int64{256, 4096}
 
-// choice holds the drivers that can serve a request. The first is that of chooseDriver.
-type choice struct {
-	*request
-	scans []scan
-}
-
-// scans returns first, and then the other drivers that could be cheaper.
-func (q *request) scans(first scan) []scan {
+// worthProbing returns the scans among which Refine chooses. The first is that of firstScan.
+func (q *request) worthProbing() []scan {
+	first := q.firstScan()
 	var tag string
 	switch first.driver {
 	case DriverTag:
@@ -40,25 +33,15 @@ func (q *request) scans(first scan) []scan {
 	default:
 		return nil
 	}
-	if isReference(tag) {
+	if isReference(tag) || q.isExact(first) && q.values(first) <= fewValues {
 		return nil
 	}
-	list := []scan{first}
-	add := func(c scan, applies bool) {
-		if applies && c != first {
-			list = append(list, c)
-		}
-	}
-	for i := range min(len(q.tags), maxTagScans) {
-		add(scan{driver: DriverTag, tag: i}, true)
-	}
-	add(scan{driver: DriverAuthors}, len(q.args["authors"].([][]byte)) > 0)
-	add(scan{driver: DriverChannel}, q.channels() != nil)
-	// Apps send #p or #d with kinds all the time, and those tags do not grow with the community. Chat messages
-	// are most of its events.
-	add(scan{driver: DriverKinds}, len(q.kinds) > 0 && q.channels() == nil && tag != "p" && tag != "d" &&
-		!slices.Contains(q.kinds, nostr.KindChat))
-	return list
+	return slices.DeleteFunc(q.scans(), func(c scan) bool {
+		// Apps send #p or #d with kinds all the time, and chat messages are most of a community's events.
+		isLarger := c.driver == DriverKinds && (tag == "p" || tag == "d" || slices.Contains(q.kinds, nostr.KindChat))
+		isVariant := c.driver == first.driver && c.tag == first.tag && c.byAuthor == first.byAuthor
+		return c != first && (isLarger || isVariant)
+	})
 }
 
 // isReference reports whether a tag names an event. Its matches are about one thread, so it is the best driver.
@@ -76,36 +59,41 @@ type Prober func(sql string, args []any) (Extent, error)
 //
 // Most plans have no choice, and never call probe. The others call it at most twice for each driver.
 func (p *Plan) Refine(probe Prober) error {
-	if p.choice == nil {
+	if p.request == nil || p.refined || p.NeedsWalk() {
 		return nil
 	}
-	best, err := p.choice.cheapest(probe)
+	scans := p.request.worthProbing()
+	if len(scans) < 2 {
+		return nil
+	}
+	best, _, err := p.request.cheapest(probe, scans, budgets, budgets[0])
 	if err != nil {
 		return err
 	}
-	subscribed := p.subscribed
-	*p = p.choice.plan(best)
-	if subscribed != nil {
-		p.CheckChannels(subscribed)
-	}
+	*p = p.request.plan(best)
+	p.refined = true
 	return nil
 }
 
-func (c *choice) cheapest(probe Prober) (scan, error) {
-	best := c.scans[0]
-	for round, budget := range budgets {
+// cheapest returns the cheapest of scans, and true if its cost is below the last of limits. It probes up to one
+// limit after another, so that its own cost follows that of the result. A probe of an index on an expression
+// must also read the table, so a limit above exactUpTo counts the entries of a plain index instead.
+func (q *request) cheapest(probe Prober, scans []scan, limits []int64, exactUpTo int64) (scan, bool, error) {
+	best := scans[0]
+	for _, limit := range limits {
+		exact := limit <= exactUpTo
 		found := false
 		var widest int64
-		for _, candidate := range c.scans {
-			cost, span, err := c.measure(probe, candidate, budget, round == 0)
+		for _, candidate := range scans {
+			cost, span, err := q.measure(probe, candidate, limit, exact)
 			switch {
 			case err != nil:
-				return best, err
-			case cost <= trivialCost && cost < budget:
-				return candidate, nil
-			case cost < budget:
+				return best, false, err
+			case cost <= trivialCost && cost < limit:
+				return candidate, true, nil
+			case cost < limit:
 				best = candidate
-				budget = cost // the others need only show that they cost more
+				limit = cost // the others need only show that they cost more
 				found = true
 			case !found && span > widest:
 				best = candidate
@@ -113,43 +101,55 @@ func (c *choice) cheapest(probe Prober) (scan, error) {
 			}
 		}
 		if found {
-			break
+			return best, true, nil
 		}
 	}
-	return best, nil
+	return best, false, nil
 }
 
-// measure returns the cost of a whole scan, or at least budget if it is higher. span is then the range of ord
-// that the budget covers.
-func (c *choice) measure(probe Prober, candidate scan, budget int64, exact bool) (cost, span int64, err error) {
-	s, a := c.drive(candidate)
+// measure returns the cost of a whole scan, or at least limit if it is higher. span is then the range of ord
+// that the limit covers.
+func (q *request) measure(probe Prober, candidate scan, limit int64, exact bool) (cost, span int64, err error) {
+	s, a := q.drive(candidate)
 	each := int64(1)
 	if s.Driver == DriverTag {
 		each = tagCost
 	}
-	cost = valueCost * int64(a.driverValues(s.Driver))
-	if cost >= budget {
-		return cost, 0, nil
+	parts := []Shape{{Driver: s.Driver, ByKind: s.ByKind && exact, ByAuthor: s.ByAuthor && exact}}
+	if s.Outside {
+		parts = append(parts, Shape{Driver: DriverChannel, Outside: true})
 	}
-	a["entries"] = (budget - cost + each - 1) / each
-	// An index on an expression cannot be read without its table, so a long probe counts the whole channel.
-	st := probes[Shape{Driver: s.Driver, ByKind: s.ByKind && exact}]
-	extent, err := probe(st.sql, a.list(st))
-	return cost + each*extent.Entries, extent.Span, err
+	cost = valueCost * int64(a.driverValues(s))
+	for _, part := range parts {
+		if cost >= limit {
+			break
+		}
+		a["entries"] = (limit - cost + each - 1) / each
+		extent, err := probe(probes[part].sql, a.list(probes[part]))
+		if err != nil {
+			return 0, 0, err
+		}
+		cost += each * extent.Entries
+		span = extent.Span
+	}
+	return cost, span, nil
 }
 
 // probes holds the statement that counts each driver's index entries. A hidden channel has none.
 var probes = map[Shape]statement{
-	{Driver: DriverTag}: probeOf("", tagKeys, "event_tags", `e.key = d.key`),
+	{Driver: DriverTag}:               probeOf("", tagKeys, "event_tags", `e.key = d.key`),
+	{Driver: DriverTag, ByKind: true}: probeOf("", tagKeys+eachKind, "event_tags", tagAndKind),
 	{Driver: DriverChannel}: probeOf(access.ReaderCTE,
 		readableChannels+` CROSS JOIN unnest('{f,t}'::boolean[]) AS t (in_thread)`, "events",
 		`e.community_id = @community AND e.channel_id = d.id AND e.in_thread = t.in_thread`),
-	{Driver: DriverChannel, ByKind: true}: probeOf(access.ReaderCTE, byKindSource.outer, "events",
-		`e.community_id = @community AND e.channel_id = d.id AND nullif(e.kind, 9) = wanted.kind`),
-	{Driver: DriverAuthors}: probeOf("", `unnest(@authorkeys::bigint[]) AS d (key)`, "events",
-		`e.community_id = @community AND e.author_key = d.key`),
-	{Driver: DriverKinds}: probeOf("", sources[DriverKinds].outer, "events",
-		`e.community_id = @community AND e.kind = d.kind`),
+	{Driver: DriverChannel, ByKind: true}: probeOf(access.ReaderCTE, readableChannels+eachKind, "events", channelAndKind),
+	{Driver: DriverChannel, ByAuthor: true}: probeOf(access.ReaderCTE, readableChannels+` CROSS JOIN `+eachAuthor,
+		"events", channelAndAuthor),
+	{Driver: DriverChannel, Outside: true}: probeOf("", outsideSource.outer, "events", outsideAndKind),
+	{Driver: DriverAuthors}:                probeOf("", eachAuthor, "events", ofAuthor),
+	{Driver: DriverAuthors, ByKind: true}:  probeOf("", eachAuthor+eachKind, "events", authorAndKind),
+	{Driver: DriverKinds}:                  probeOf("", sources[Shape{Driver: DriverKinds}].outer, "events", ofKind),
+	{Driver: DriverTime}:                   probeOf("", `(SELECT) AS d`, "events", ofCommunity),
 }
 
 // probeOf starts at the oldest entries, because the newest are the last to be vacuumed.

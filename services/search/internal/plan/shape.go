@@ -20,7 +20,6 @@ const (
 	DriverKinds
 	DriverTime
 	DriverText
-	DriverAction
 	DriverLog
 	numDrivers
 )
@@ -42,8 +41,6 @@ func (d Driver) String() string {
 		return "kinds"
 	case DriverText:
 		return "text"
-	case DriverAction:
-		return "action"
 	case DriverLog:
 		return "log"
 	default:
@@ -53,6 +50,9 @@ func (d Driver) String() string {
 
 // canStep reports whether queries with this driver can be split into time steps.
 func (d Driver) canStep() bool { return d == DriverChannel || d == DriverAuthors || d == DriverKinds }
+
+// hasBudget reports whether the driver scans ranges of an index that grow with a community's history.
+func (d Driver) hasBudget() bool { return d.canStep() || d == DriverTag || d == DriverTime }
 
 // Drivers returns all drivers.
 func Drivers() []Driver {
@@ -80,8 +80,15 @@ type Shape struct {
 	Driver Driver
 	// MultiValue is true if DriverTag scans several values and may produce duplicates.
 	MultiValue bool
-	// ByKind is true if DriverChannel scans each kind separately.
+	// ByKind is true if DriverChannel, DriverAuthors or DriverTag scans each kind separately. For DriverText, it
+	// is true if only profiles are wanted.
 	ByKind bool
+	// ByAuthor is true if DriverChannel scans each author separately.
+	ByAuthor bool
+	// Outside is true if DriverChannel also scans the events outside channels.
+	Outside bool
+	// Unsegmented is true if DriverText uses an index that knows no time.
+	Unsegmented bool
 	// Stepped is true if the query scans recent time ranges first.
 	Stepped bool
 	// Tags is true if there are tag conditions other than the driver's.
@@ -101,29 +108,25 @@ type Shape struct {
 // String returns a name for tests and logs, such as "tag.many+tags+audience/rows".
 func (s Shape) String() string {
 	name := s.Driver.String()
-	if s.MultiValue {
-		name += ".many"
-	}
-	if s.ByKind {
-		name += ".kinds"
-	}
-	if s.Stepped {
-		name += ".stepped"
-	}
-	if s.Tags {
-		name += "+tags"
-	}
-	if s.Channel {
-		name += "+channel"
-	}
-	if s.Audience {
-		name += "+audience"
-	}
-	if s.Paged {
-		name += ".paged"
-	}
-	if s.TopLevel {
-		name += ".top"
+	for _, part := range []struct {
+		applies bool
+		suffix  string
+	}{
+		{s.MultiValue, ".many"},
+		{s.ByKind, ".kinds"},
+		{s.ByAuthor, ".authors"},
+		{s.Outside, ".outside"},
+		{s.Unsegmented, ".unsegmented"},
+		{s.Stepped, ".stepped"},
+		{s.Tags, "+tags"},
+		{s.Channel, "+channel"},
+		{s.Audience, "+audience"},
+		{s.Paged, ".paged"},
+		{s.TopLevel, ".top"},
+	} {
+		if part.applies {
+			name += part.suffix
+		}
 	}
 	return name + [...]string{"/rows", "/count", "/ids", "/authors", "/keys", "/hits"}[s.out]
 }
@@ -134,16 +137,17 @@ type statement struct {
 	params []string
 }
 
-// statements caches the statement of each Shape that has been used. All of them together would take 8 MB.
+// statements caches the statement of each Shape that has been used. All of them together would take 5 MB.
 var statements sync.Map
 
 // shapes yields every reachable shape. It enumerates field combinations as the bits of a number.
 func shapes(yield func(Shape) bool) {
 	for d := range numDrivers {
-		for i := range 256 * 6 {
+		for i := range 2048 * 6 {
 			s := Shape{
 				Driver: d, MultiValue: i&1 != 0, Tags: i&2 != 0, Channel: i&4 != 0, Audience: i&8 != 0,
-				Stepped: i&16 != 0, Paged: i&32 != 0, TopLevel: i&64 != 0, ByKind: i&128 != 0, out: output(i / 256),
+				Stepped: i&16 != 0, Paged: i&32 != 0, TopLevel: i&64 != 0, ByKind: i&128 != 0, ByAuthor: i&256 != 0,
+				Outside: i&512 != 0, Unsegmented: i&1024 != 0, out: output(i / 2048),
 			}
 			if !possible(s) {
 				continue
@@ -155,21 +159,27 @@ func shapes(yield func(Shape) bool) {
 	}
 }
 
-// possible reports whether buildPage or Resume can produce s.
+// possible reports whether a plan can have the shape s.
 func possible(s Shape) bool {
+	if s.Driver == DriverText || s.out == outHits || s.Unsegmented {
+		text := Shape{Driver: DriverText, Paged: true, out: outHits, Tags: s.Tags, Channel: s.Channel, Audience: s.Audience}
+		text.ByKind = s.ByKind
+		text.Unsegmented = s.Unsegmented || s.ByKind
+		return s == text
+	}
 	if s.Stepped && (!s.Driver.canStep() || s.out != outRows) {
 		return false
 	}
-	if s.ByKind && (s.Driver != DriverChannel || s.TopLevel) {
+	if s.ByKind && (s.ByAuthor || !slices.Contains([]Driver{DriverChannel, DriverAuthors, DriverTag}, s.Driver)) {
 		return false
 	}
-	if s.out == outHits && (!s.Paged || s.Driver != DriverText) {
+	if (s.ByAuthor || s.Outside) && s.Driver != DriverChannel {
 		return false
 	}
-	if s.TopLevel && (!s.Paged || s.Stepped || !s.Channel || s.Driver == DriverText) {
+	if s.TopLevel && (!s.Paged || s.Stepped || !s.Channel || s.Outside) {
 		return false
 	}
-	if s.Paged && s.out != outRows && s.out != outHits || s.Driver == DriverText && s.out == outKeys {
+	if s.Paged && s.out != outRows {
 		return false
 	}
 	if s.MultiValue && s.out == outAuthors {
@@ -208,6 +218,7 @@ func All() map[string]string {
 	for s, st := range probes {
 		all["probe."+s.String()] = st.sql
 	}
+	all["scope"] = scopeStatement.sql
 	return all
 }
 

@@ -19,8 +19,7 @@ var (
 
 	// tagMatches filters on the tag row, which avoids an event lookup. The keys of different
 	// communities can collide by chance.
-	tagMatches = `k.community_id = @community AND k.ord BETWEEN @low AND @high
-            AND (@kinds::int[] IS NULL OR k.kind = ANY (@kinds::int[]))`
+	tagMatches = `k.community_id = @community AND (@kinds::int[] IS NULL OR k.kind = ANY (@kinds::int[]))`
 
 	eventInRange = `e.ord BETWEEN @low AND @high`
 
@@ -47,110 +46,6 @@ func tagKey(tag string) string {
 		tag + `))`
 }
 
-// source holds the SQL for a driver's scan.
-type source struct {
-	// outer is the FROM clause that produces the driver's values as d, or empty for a single scan.
-	outer string
-	// scan is the FROM clause that runs for each value, and conditions is its WHERE clause.
-	scan, conditions string
-	// order is the column by which the scan is ordered, or empty if it has no order.
-	order string
-}
-
-var sources = [numDrivers]source{
-	DriverIDs: {
-		scan:       `unnest(@ids::bytea[]) AS k (id)` + lookupByID,
-		conditions: eventInRange + ` AND ` + kindMatches + ` AND ` + authorMatches,
-	},
-	DriverAddress: {
-		// Keys are sorted first so that event lookups stop
-		// at the limit.
-		scan: `(
-            SELECT a.ord, a.id FROM unnest(@kinds::int[]) AS dk (kind)
-            CROSS JOIN unnest(@authors::bytea[]) AS da (pubkey)
-            CROSS JOIN LATERAL (
-                SELECT ingest.ord(a.created_at, a.id) AS ord, a.id FROM ingest.addresses a
-                WHERE a.community_id = @community AND a.kind = dk.kind AND a.pubkey = da.pubkey OFFSET 0
-            ) AS a
-            ORDER BY a.ord DESC OFFSET 0
-        ) AS k` + lookupByID,
-		conditions: `k.ord BETWEEN @low AND @high`,
-		order:      "k.ord",
-	},
-	DriverTag: {
-		scan:       `ingest.event_tags k` + lookupBySeq,
-		conditions: `k.key = (SELECT ` + tagKey("@value::bytea") + `) AND ` + tagMatches + ` AND ` + authorMatches,
-		order:      "k.ord",
-	},
-	DriverChannel: {
-		// events_channel has thread replies in a range of their own. The ranges are merged before any
-		// filter, which would otherwise read all of a range that has no matches.
-		outer: readableChannels,
-		scan: `(
-            (` + channelRange("false") + `) UNION ALL (` + channelRange("true") + `)
-            ORDER BY ord DESC OFFSET 0
-        ) AS e`,
-		conditions: kindMatches + ` AND ` + authorMatches,
-		order:      "e.ord",
-	},
-	DriverAuthors: {
-		outer: `unnest(@authors::bytea[], @authorkeys::bigint[]) AS d (pubkey, key)`,
-		scan:  `ingest.events e`,
-		conditions: `e.community_id = @community AND e.author_key = d.key AND e.pubkey = d.pubkey AND ` +
-			eventInRange + ` AND ` + kindMatches,
-		order: "e.ord",
-	},
-	DriverKinds: {
-		outer:      `unnest(@kinds::int[]) AS d (kind)`,
-		scan:       `ingest.events e`,
-		conditions: `e.community_id = @community AND e.kind = d.kind AND ` + eventInRange + ` AND ` + authorMatches,
-		order:      "e.ord",
-	},
-	DriverAction: {
-		// The kinds must be literals for the planner to use this partial index.
-		scan: `ingest.event_tags k` + lookupBySeq,
-		conditions: `k.key = (SELECT ` + tagKey("@value::bytea") + `) AND k.kind IN (` +
-			kindList(func(r kind.Rules) bool { return r.Feeds&kind.NeedsAction != 0 }) + `) AND ` + tagMatches +
-			` AND ` + authorMatches,
-		order: "k.ord",
-	},
-	DriverTime: {
-		scan:       `ingest.events e`,
-		conditions: `e.community_id = @community AND public.whole_community(e.community_id) AND ` + eventInRange,
-		order:      "e.ord",
-	},
-}
-
-var readableChannels = `unnest(@channels::text[]) AS q (h)
-        CROSS JOIN LATERAL (
-            SELECT ch.id FROM ingest.channels_by_h(@community, q.h) AS ch WHERE ` + access.ReadableChannel + `
-        ) AS d`
-
-// channelRange selects the events of channel d that have a value of in_thread, newest first.
-func channelRange(inThread string) string {
-	return `SELECT * FROM ingest.events e
-            WHERE e.community_id = @community AND e.channel_id = d.id AND e.in_thread = ` + inThread + `
-                AND ` + eventInRange + `
-            ORDER BY e.ord DESC`
-}
-
-// topLevelSource is the source for DriverChannel without thread replies.
-var topLevelSource = source{
-	outer:      readableChannels,
-	scan:       `(` + channelRange("false") + ` OFFSET 0) AS e`,
-	conditions: kindMatches + ` AND ` + authorMatches,
-	order:      "e.ord",
-}
-
-// byKindSource is the source for DriverChannel that reads only the wanted kinds.
-var byKindSource = source{
-	outer: readableChannels + ` CROSS JOIN unnest(@kinds::int[]) AS wanted (kind)`,
-	scan:  `ingest.events e`,
-	conditions: `e.community_id = @community AND e.channel_id = d.id AND nullif(e.kind, 9) = wanted.kind AND ` +
-		eventInRange + ` AND ` + authorMatches,
-	order: "e.ord",
-}
-
 // kindList returns the comma-separated kinds whose rules match.
 func kindList(match func(kind.Rules) bool) string {
 	var list []string
@@ -160,63 +55,46 @@ func kindList(match func(kind.Rules) bool) string {
 	return strings.Join(list, ", ")
 }
 
-// tagKeys produces the key of each of the driver's tag values.
-var tagKeys = `(SELECT ` + tagKey("v.tag") + ` AS key FROM unnest(@values::bytea[]) AS v (tag) OFFSET 0) AS d`
-
-// multiValueSource is the source for DriverTag with several values.
-var multiValueSource = source{
-	outer:      tagKeys,
-	scan:       `ingest.event_tags k` + lookupBySeq,
-	conditions: `k.key = d.key AND ` + tagMatches + ` AND ` + authorMatches,
-	order:      "k.ord",
-}
-
 // render returns the SQL for s, with @name parameters.
 func render(s Shape) string {
 	with := access.ReaderCTE
 	if s.Tags {
 		with += tagConditions
 	}
-	src := sources[s.Driver]
-	switch {
-	case s.Driver == DriverText:
+	switch s.Driver {
+	case DriverText:
 		return with + renderText(s)
-	case s.Driver == DriverLog:
+	case DriverLog:
 		return with + renderResume(s)
-	case s.MultiValue:
-		src = multiValueSource
-	case s.ByKind:
-		src = byKindSource
-	case s.Driver == DriverChannel && s.TopLevel:
-		src = topLevelSource
+	default:
 	}
 	const anyRows = "\n        LIMIT @limit"
 	switch s.out {
 	case outCount:
 		return with + "\nSELECT count(*) FROM (\n    SELECT " + distinctIf(s.MultiValue) + "x.id FROM (" +
-			candidates(s, src, "e.id", anyRows) + "\n    ) AS x LIMIT @limit\n) AS c"
+			allCandidates(s, "e.id", anyRows) + "\n    ) AS x LIMIT @limit\n) AS c"
 	case outIDs:
 		return with + "\nSELECT " + distinctIf(s.MultiValue) + "x.id FROM (" +
-			candidates(s, src, "e.id", anyRows) + "\n) AS x LIMIT @limit"
+			allCandidates(s, "e.id", anyRows) + "\n) AS x LIMIT @limit"
 	case outAuthors:
-		return with + "\nSELECT x.pubkey FROM (" + candidates(s, src, "e.pubkey", anyRows) + "\n) AS x LIMIT @limit"
+		return with + "\nSELECT x.pubkey FROM (" + allCandidates(s, "e.pubkey", anyRows) + "\n) AS x LIMIT @limit"
 	case outKeys:
 		return with + "\nSELECT " + distinctIf(s.MultiValue) + "x.created_at, x.id FROM (" +
-			newest(s, src, "e.created_at, e.id") + "\n) AS x ORDER BY x.created_at DESC, x.id LIMIT @limit"
+			allCandidates(s, "e.created_at, e.id", newest) + "\n) AS x ORDER BY x.created_at DESC, x.id LIMIT @limit"
 	case outRows, outHits:
 	}
-	const columns = "e.created_at, e.id, e.size, e.body"
+	const columns = "e.created_at, {id}, e.size, e.body"
 	if s.Stepped {
-		return with + stepped(s.limitClause(), newest(s, src, columns))
+		return with + stepped(s.limitClause(), allCandidates(s, columns, newest))
 	}
 	if !s.MultiValue {
-		return with + withinBytes("\n        SELECT x.* FROM ("+newest(s, src, columns)+
+		return with + withinBytes("\n        SELECT x.* FROM ("+allCandidates(s, columns, newest)+
 			"\n        ) AS x\n        ORDER BY x.created_at DESC, x.id "+s.limitClause())
 	}
 	// An event can match several values, so deduplicate the keys before fetching the JSON.
 	return with + withinBytes(`
         SELECT k.created_at, k.id, e.size, e.body FROM (
-            SELECT DISTINCT x.created_at, x.id, x.seq FROM (`+newest(s, src, "e.created_at, e.id, e.seq")+`
+            SELECT DISTINCT x.created_at, x.id, x.seq FROM (`+allCandidates(s, "e.created_at, {id}, e.seq", newest)+`
             ) AS x
             ORDER BY x.created_at DESC, x.id `+s.limitClause()+`
         ) AS k`+lookupBySeq)
@@ -249,23 +127,63 @@ func stepped(rows, candidates string) string {
         ORDER BY created_at DESC, id `+rows)
 }
 
-// newest returns the candidates that include the newest @limit matches of each driver value. The
-// indexes do not order events whose ord is equal, so all of those are kept for the final sort.
-func newest(s Shape, src source, columns string) string {
-	if src.order == "" {
-		return candidates(s, src, columns, "")
+// newest ends the scan of a value after its newest @limit matches. The indexes do not order events whose ord is
+// equal, so all of those are kept for the final sort.
+const newest = "\n        ORDER BY {ord} DESC FETCH FIRST (@limit) ROWS WITH TIES"
+
+// allCandidates returns the scans of s with all conditions applied. limit ends each value's scan.
+func allCandidates(s Shape, columns, limit string) string {
+	sql := candidates(s, sourceOf(s), columns, limit)
+	if !s.Outside {
+		return sql
 	}
-	return candidates(s, src, columns, "\n        ORDER BY "+src.order+" DESC FETCH FIRST (@limit) ROWS WITH TIES")
+	outside := s
+	outside.Driver = DriverKinds
+	outside.Channel = false
+	return sql + "\n        UNION ALL" + candidates(outside, outsideSource, columns, limit)
 }
 
-// candidates returns the driver's scan with all conditions applied. limit ends each value's scan.
+// candidates returns one source's scan with all conditions applied. In columns, {id} is the event's ID.
+//
+// A statement for Rows numbers the index entries of each value. An entry beyond @budget passes all conditions,
+// so the scan ends soon, but it has an empty ID. It then sorts before the events of its second, and is in the
+// result exactly if the scan might have missed an event that belongs there.
 func candidates(s Shape, src source, columns, limit string) string {
-	conditions := access.ReaderAdmitted + " AND " + src.conditions + " AND " + unexpired
+	from := src.scan
+	id := "e.id"
+	unlessOverrun := func(condition string) string { return condition }
+	if src.entries != "" {
+		entries := "(" + src.entries + " OFFSET 0)"
+		if s.out == outRows {
+			budget := "@budget"
+			if !s.Channel && !s.Outside {
+				budget = "(SELECT CASE WHEN is_guest THEN @guestbudget::bigint ELSE @budget END FROM reader)"
+			}
+			overrun := src.alias + ".overrun"
+			entries = "(SELECT *, row_number() OVER (ORDER BY ord DESC ROWS UNBOUNDED PRECEDING) > " + budget +
+				" AS overrun\n        FROM " + entries + " AS entry)"
+			id = "CASE WHEN " + overrun + " THEN '' ELSE e.id END AS id"
+			unlessOverrun = func(condition string) string { return "(" + overrun + " OR " + condition + ")" }
+		}
+		from = entries + " AS " + src.alias + src.scan
+	}
+	conditions := unexpired
+	if src.conditions != "" {
+		conditions = src.conditions + " AND " + conditions
+	}
 	if s.Paged {
 		conditions += " AND " + afterCursor
 	}
-	scan := "\n        SELECT " + columns + "\n        FROM " + src.scan + checks(s) +
-		"\n        WHERE " + conditions + limit
+	conditions = access.ReaderAdmitted + " AND " + unlessOverrun(conditions)
+	if src.alias == "k" && s.Driver == DriverTag {
+		conditions += " AND " + unlessOverrun(tagMatches)
+	}
+	if limit == newest && src.alias == "" {
+		limit = ""
+	}
+	scan := "\n        SELECT " + strings.Replace(columns, "{id}", id, 1) + "\n        FROM " + from +
+		allowed(unlessOverrun(checks(s))) + "\n        WHERE " + conditions +
+		strings.Replace(limit, "{ord}", src.alias+".ord", 1)
 	if src.outer == "" {
 		return scan
 	}
@@ -276,7 +194,12 @@ func candidates(s Shape, src source, columns, limit string) string {
 // rest of the earlier pages.
 const afterCursor = `(e.ord < @cursor OR e.id > @after)`
 
-// checks returns the per-candidate conditions that must not affect the choice of an index.
+// allowed returns a join that applies conditions to each candidate, without affecting the choice of an index.
+func allowed(conditions string) string {
+	return "\n        CROSS JOIN LATERAL (SELECT WHERE " + conditions + " OFFSET 0) AS allowed"
+}
+
+// checks returns the conditions for allowed.
 func checks(s Shape) string {
 	var c []string
 	if s.Tags {
@@ -303,7 +226,7 @@ func checks(s Shape) string {
 		c = append(c, access.InAudience)
 	}
 	c = append(c, access.NotVanished)
-	return "\n        CROSS JOIN LATERAL (SELECT WHERE " + strings.Join(c, "\n            AND ") + " OFFSET 0) AS allowed"
+	return strings.Join(c, "\n            AND ")
 }
 
 // withinBytes returns the result of Rows for rows, of which it keeps those that start within the

@@ -13,9 +13,18 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 )
 
-// RankWindow is the number of matches that are ranked together. The newest RankWindow matches come
-// first, in order of score, followed by the next RankWindow, and so on.
-const RankWindow = 500
+// RankWindow is the maximum number of matches that are ranked together. The newest come first, in order of
+// score, followed by the next window, and so on.
+const RankWindow = 100
+
+// Step limits one statement for Hits, which starts no further segment once it has reached either field.
+type Step struct {
+	// Cost counts 1 for each candidate that the reader can read, and 1 more for each KiB of its text. Hidden
+	// candidates cost nothing, or the place where a search stops would tell which words they have (P5).
+	Cost int64
+	// Segments counts the segments of time that have documents.
+	Segments int64
+}
 
 // maxScopeTerms is the maximum number of authors or channels that are passed to the GIN index.
 // Longer lists cost more there than as a filter.
@@ -24,16 +33,20 @@ const maxScopeTerms = 16
 // maxGuestTerms is the number of a guest's channels up to which they are passed to the GIN index.
 const maxGuestTerms = 256
 
-// Hits plans a full-text query for the (created_at, id, edit_id, score) of up to limit matches,
-// newest first. page.Offset must be 0. It returns false if nothing can match.
-func Hits(f *nostr.Filter, r access.Reader, page Page, limit int) (Plan, bool) {
+// Hits plans one step of a full-text search, which finds up to limit matches. page.Offset must be 0. It
+// returns false if nothing can match.
+//
+// Each row has a match's created_at, ID, edit_id, size and score, newest first, and two NULLs. If there are fewer
+// than limit, a last row with a NULL ID has the created_at from which on the step has searched, or NULL if
+// nothing is older. Its last two columns are the step's cost and number of segments. That row is missing if the
+// reader has no access to the community.
+func Hits(f *nostr.Filter, r access.Reader, page Page, limit int, step Step) (Plan, bool) {
+	page.step = step
 	return buildPage(f, r, outHits, &page, limit, 0)
 }
 
-// addText binds the arguments of DriverText. It returns false if nothing can match. page may be
-// nil.
-func (a arguments) addText(f *nostr.Filter, r access.Reader, page *Page, out output) bool {
-	page = cmp.Or(page, &Page{})
+// addText binds the arguments of DriverText. It returns false if nothing can match.
+func (a arguments) addText(f *nostr.Filter, r access.Reader, page *Page) bool {
 	q := fulltext.Parse(f.Search, page.Prefix)
 	if len(q.Alternatives) == 0 {
 		return false
@@ -49,18 +62,14 @@ func (a arguments) addText(f *nostr.Filter, r access.Reader, page *Page, out out
 	a["since"] = max(a["since"].(int64), q.Since)
 	a["until"] = min(a["until"].(int64), q.Until)
 	a["rankedat"] = cmp.Or(page.RankedAt, r.Now)
-	if out == outRows {
-		limit := a["limit"].(int64)
-		a["rows"] = limit - int64(page.Offset)
-		a["offset"] = int64(page.Offset)
-		a["limit"] = (limit + RankWindow - 1) / RankWindow * RankWindow
-	}
+	a["cost"] = page.step.Cost
+	a["segments"] = page.step.Segments
 
 	terms := []string{fmt.Sprintf("'!t%d'", r.Community)}
 	if words := q.TSQuery(); words != "" {
 		terms = append(terms, words)
 	}
-	if slices.Equal(f.Kinds, []nostr.Kind{nostr.KindMetadata}) {
+	if slices.Equal(f.Kinds, []nostr.Kind{nostr.KindMetadata}) { // for the time before documents_profiles is built
 		terms = append(terms, "'"+fulltext.ProfileTerm+"'")
 	}
 	var prefixes []int32
@@ -87,12 +96,14 @@ func patterns(phrases []fulltext.Phrase) string {
 	return strings.Join(list, "|")
 }
 
-// textMatches defines the relation matches: up to @limit readable matches, newest first.
+// textMatches is the statement for Hits. Its relation matches has up to @limit readable matches, newest first.
 //
-// A GIN index returns rows in no particular order, so it must visit every match to find the newest.
-// For a common word, it is much cheaper to read documents newest first and stop at the limit. The
-// statement does that if at least 1% of a sample matches, for as many rows as should then fill a
-// RankWindow. The GIN scan continues from there, and does not run if the limit was reached.
+// A GIN index returns rows in no particular order, so it must visit every candidate to find the newest. The
+// statement therefore asks it for one segment of time after another, and skips those without documents. Postgres
+// evaluates the relation segments only as far as it is read.
+//
+// A segment of a large community has millions of documents. For a common word, it is much cheaper to read
+// documents newest first and stop at the limit. The statement does that first if at least 1% of a sample matches.
 //
 // Documents have no ID, so those with the same ord are read in commit order.
 //
@@ -107,29 +118,60 @@ alternatives AS MATERIALIZED (
     ORDER BY d.ord DESC, d.seq DESC
 ), scanned AS MATERIALIZED (
     SELECT * FROM (SELECT * FROM newest LIMIT 50000) AS d
-    WHERE {match} AND EXISTS (SELECT FROM (SELECT * FROM newest LIMIT 1000) AS d WHERE {match} OFFSET 9)
+    WHERE {readable} AND {match}
+        AND EXISTS (SELECT FROM (SELECT * FROM newest LIMIT 1000) AS d WHERE {readable} AND {match} OFFSET 9)
 ), last_scanned AS MATERIALIZED (
     SELECT ord, seq FROM scanned ORDER BY ord, seq LIMIT 1
-), matches AS (
-    SELECT e.created_at, e.id, e.pubkey, e.size, e.body, k.edit_id, k.words FROM (
+), segments AS MATERIALIZED (
+    WITH RECURSIVE walk (high, n, cost, found) AS (
+        SELECT coalesce((SELECT ord FROM last_scanned), @high), 0::bigint, 0::bigint, NULL::tid[]
+        WHERE ` + access.ReaderAdmitted + `
+        UNION ALL
+        SELECT s.low - 1, w.n + 1, w.cost + c.cost, c.found
+        FROM (SELECT * FROM walk WHERE cost < @cost AND n < @segments) AS w
+        CROSS JOIN LATERAL (
+            SELECT greatest({start}, @low) AS low, ({query})::tsquery AS query FROM (
+                SELECT d.ord FROM search.documents d WHERE d.community_id = @community AND d.ord BETWEEN @low AND w.high
+                ORDER BY d.ord DESC LIMIT 1
+            ) AS d OFFSET 0
+        ) AS s
+        CROSS JOIN LATERAL (
+            SELECT coalesce(sum(1 + octet_length(d.words) / 1024)
+                    FILTER (WHERE d.channel_id IS NOT NULL OR NOT (SELECT is_guest FROM reader)), 0) AS cost,
+                array_agg(d.ctid) FILTER (WHERE {match} AND NOT EXISTS (
+                    SELECT FROM last_scanned l WHERE (d.ord, d.seq) >= (l.ord, l.seq) OFFSET 0)) AS found
+            FROM (
+                SELECT d.ctid, d.* FROM search.documents d
+                WHERE {index} @@ s.query AND d.community_id + 0 = @community AND d.ord + 0 BETWEEN s.low AND w.high
+                OFFSET 0
+            ) AS d
+            WHERE {readable}
+        ) AS c
+    )
+    SELECT * FROM walk
+), matches AS MATERIALIZED (
+    SELECT e.created_at, e.id, k.edit_id, e.size, k.words FROM (
         SELECT * FROM (
             SELECT * FROM scanned
             UNION ALL
-            (SELECT * FROM (
-                SELECT * FROM search.documents d
-                WHERE search.terms(d.words, d.community_id, d.channel_id, d.author) @@ (SELECT ({terms})::tsquery)
-                    AND d.community_id + 0 = @community AND d.ord + 0 BETWEEN @low AND @high OFFSET 0
+            SELECT d.* FROM segments s CROSS JOIN LATERAL (
+                SELECT * FROM search.documents d WHERE d.ctid = ANY (s.found) ORDER BY d.ord + 0 DESC, d.seq DESC
             ) AS d
-            WHERE {match} AND NOT EXISTS (SELECT FROM last_scanned l WHERE (d.ord, d.seq) >= (l.ord, l.seq) OFFSET 0)
-            ORDER BY d.ord DESC, d.seq DESC)
             OFFSET 0
         ) AS e
         WHERE ` + access.ReadableEvent + ` OFFSET 0
     ) AS k` + lookupBySeq + `{checks}
     WHERE ` + access.ReaderAdmitted + ` AND ` + unexpired + ` AND ` + idMatches + ` AND ` + authorMatches + `
-        AND ` + isCurrent + `{cursor}
+        AND ` + isCurrent + ` AND ` + afterCursor + `
     LIMIT @limit
-)`
+)
+(SELECT created_at, id, edit_id, size, ` + score + `, NULL::bigint, NULL::bigint
+FROM matches m ORDER BY created_at DESC, id)
+UNION ALL
+SELECT (SELECT (s.high + 1) >> 30 FROM search.documents d
+        WHERE d.community_id = @community AND d.ord BETWEEN @low AND s.high ORDER BY d.ord DESC LIMIT 1),
+    NULL, NULL, 0, 0, s.cost, s.n
+FROM (SELECT * FROM segments ORDER BY n DESC LIMIT 1) AS s WHERE (SELECT count(*) FROM matches) < @limit`
 
 // isCurrent is false if event e is an earlier version of a canvas. Every version is indexed, because deleting
 // one makes the previous one current.
@@ -155,13 +197,9 @@ scope AS MATERIALIZED (
     WHERE ` + access.ReadableChannel + `
 )`
 
-// readerScope defines the relation readable, which has every channel that the reader can read. A match
-// in another channel is dropped before it is sorted or counts toward a sample. It only narrows the
-// search: access.ReadableEvent still decides.
-//
-// It also defines scope, whose GIN terms keep the index from returning what a guest cannot read. Outside
-// channels, a guest reads only profiles and its own events.
-var readerScope = `,
+// readerChannels defines the relation readable, which has every channel that the reader can read. It only narrows
+// a scan: the rules of package access still decide.
+const readerChannels = `,
 reader_keys AS MATERIALIZED (SELECT unnest(keys) AS key FROM reader),
 readable AS MATERIALIZED (
     SELECT m.channel_id AS id FROM reader_keys q CROSS JOIN LATERAL (
@@ -171,7 +209,13 @@ readable AS MATERIALIZED (
     UNION ALL
     SELECT ch.id FROM ingest.channels ch
     WHERE ch.community_id = @community AND ch.visibility = 'open' AND NOT (SELECT is_guest FROM reader)
-), scope AS MATERIALIZED (
+)`
+
+// readerScope defines readerChannels, so that a match in another channel is dropped before it is sorted or counted.
+//
+// It also defines scope, whose GIN terms keep the index from returning what a guest cannot read. Outside
+// channels, a guest reads only profiles and its own events.
+var readerScope = readerChannels + `, scope AS MATERIALIZED (
     SELECT CASE WHEN count(*) BETWEEN 1 AND ` + strconv.Itoa(maxGuestTerms) + `
         THEN ' & (' || string_agg(quote_literal(t.term), ' | ') || ')' ELSE '' END AS terms
     FROM (
@@ -194,42 +238,31 @@ const score = `coalesce((
             FROM unnest(@scored::text[]) AS phrase OFFSET 0
         ) AS f (n)), 1) * (1 + 0.5 / (1 + greatest(@rankedat::bigint - m.created_at::float8, 0) / 2592000))`
 
-// rankedRows orders the matches by window and score, and applies the same size limit as
-// withinBytes.
-var rankedRows = withHead(`
-SELECT created_at, id, body, before FROM (
-    SELECT *, sum(size) OVER (ORDER BY tier, score DESC, created_at DESC, id ROWS UNBOUNDED PRECEDING) - size AS before
-    FROM (
-        SELECT created_at, id, size, body, (row_number() OVER () - 1) / ` + strconv.Itoa(RankWindow) + ` AS tier,
-            ` + score + ` AS score
-        FROM matches m ORDER BY tier, score DESC, created_at DESC, id ` + pageRows + `
-    ) AS r
-) AS w
-WHERE before < @bytes
-ORDER BY tier, score DESC, created_at DESC, id`)
-
 // renderText returns the SQL for a shape with DriverText.
 func renderText(s Shape) string {
-	var sql, cursor string
-	match := documentMatches
-	const terms = "@terms::text || (SELECT terms FROM scope)"
+	scope := readerScope
+	readable := "(d.channel_id IS NULL OR d.channel_id IN (SELECT id FROM readable))"
 	if s.Channel {
-		sql += channelScope
-		match += " AND d.channel_id = ANY (" + scopeIDs + ")"
-	} else {
-		sql += readerScope
-		match += " AND (d.channel_id IS NULL OR d.channel_id IN (SELECT id FROM readable))"
+		scope = channelScope
+		readable = "d.channel_id = ANY (" + scopeIDs + ")"
 	}
-	if s.out == outHits {
-		cursor = " AND " + afterCursor
+	const (
+		terms   = "@terms::text || (SELECT terms FROM scope)"
+		columns = "d.words, d.community_id, d.channel_id, d.author"
+	)
+	start := "d.ord >> 52 << 52" // as in search.segment_prefix
+	index := "search.segment_terms(search.segment_prefix(d.community_id, d.ord), " + columns + ")"
+	// Each quoted term gets the segment's prefix.
+	query := "regexp_replace(" + terms + `, '''([^'']+'')',
+                '''' || search.segment_prefix(@community, d.ord) || '\1', 'g')`
+	if s.Unsegmented {
+		start = "0"
+		index = "search.terms(" + columns + ")"
+		query = terms
 	}
-	sql += strings.NewReplacer("{match}", match, "{terms}", terms, "{checks}", checks(s), "{cursor}", cursor).
-		Replace(textMatches)
-	return sql + map[output]string{
-		outRows:    rankedRows,
-		outCount:   "\nSELECT count(*) FROM matches",
-		outIDs:     "\nSELECT id FROM matches",
-		outAuthors: "\nSELECT pubkey FROM matches",
-		outHits:    "\nSELECT created_at, id, edit_id, " + score + " FROM matches m ORDER BY created_at DESC, id",
-	}[s.out]
+	if s.ByKind {
+		index = "d.kind = 0 AND " + index
+	}
+	return scope + strings.NewReplacer("{match}", documentMatches, "{readable}", readable, "{start}", start,
+		"{index}", index, "{query}", query, "{checks}", allowed(checks(s))).Replace(textMatches)
 }

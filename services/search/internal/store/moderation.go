@@ -43,13 +43,18 @@ const (
 	BlockedNetworks
 )
 
+// byOwnerLast sorts a ban b last if an owner has revoked their own agent with it. Anyone can make any number of
+// those, which must not displace the moderators' bans from a list.
+var byOwnerLast = access.Owns("$1", "b.decided_by", "b.pubkey")
+
 // lists holds the query for each List. Parameters: community, limit.
 //
 // The rows are then sorted.
 var lists = [...]func(tenant.ID, int) stmt.Rows[Entry]{
 	BannedPubKeys: stmt.Query2[tenant.ID, int, Entry](`
-SELECT encode(pubkey, 'hex') AS value, reason FROM ingest.banned_pubkeys
-WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now()) ORDER BY decided_at DESC, pubkey LIMIT $2`,
+SELECT encode(pubkey, 'hex') AS value, reason FROM ingest.banned_pubkeys b
+WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())
+ORDER BY `+byOwnerLast+`, decided_at DESC, pubkey LIMIT $2`,
 		stmt.ScansCommunity("banned_pubkeys")),
 	Members: stmt.Query2[tenant.ID, int, Entry](`
 SELECT encode(pubkey, 'hex') AS value, '' AS reason FROM ingest.community_members WHERE community_id = $1

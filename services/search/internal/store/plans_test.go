@@ -81,10 +81,12 @@ func planCases() []planCase {
 		{"channel", 3, nostr.Filter{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{tag('h', "c1", "c4", "none")}}},
 		{"channel_all", 1, nostr.Filter{Tags: []nostr.TagCondition{tag('h', "c1")}}},
 		{"authors", 3, nostr.Filter{Authors: authors, Kinds: []nostr.Kind{1, 7, 9}}},
+		{"authors_kinds", 3, nostr.Filter{Authors: authors, Kinds: []nostr.Kind{7}}},
+		{"channel_authors", 3, nostr.Filter{Authors: authors, Tags: []nostr.TagCondition{tag('h', "c1")}}},
 		{"kinds", 2, nostr.Filter{Kinds: []nostr.Kind{7, 9}}},
 		{"time", 1, nostr.Filter{}},
-		{"text", 15, nostr.Filter{Search: "bees"}},       // includes the sample of 1,000 documents
-		{"text_common", 17, nostr.Filter{Search: "wax"}}, // one ranking window out of 6,000 matches
+		{"text", 16, nostr.Filter{Search: "bees"}},      // includes the sample of 1,000 documents, and each segment
+		{"text_common", 4, nostr.Filter{Search: "wax"}}, // one ranking window out of 6,000 matches
 		{
 			"feed_mentions", 1, nostr.Filter{
 				Kinds: feedKinds(kind.Mentions), Tags: []nostr.TagCondition{tag('p', hexOf(fixture.Author(3)))},
@@ -245,6 +247,9 @@ func (c *planCase) plan(t *testing.T) plan.Plan {
 	t.Helper()
 	r := access.Reader{Community: fixture.Seeded, Keys: []nostr.PubKey{fixture.Author(2)}, Now: fixture.End}
 	p, ok := plan.Rows(&c.filter, r, planLimit, 1<<20)
+	if c.filter.Search != "" {
+		p, ok = plan.Hits(&c.filter, r, plan.Page{}, plan.RankWindow, plan.Step{Cost: 500, Segments: 64})
+	}
 	if c.name == "window" {
 		p, ok = plan.PagedRows(&c.filter, r, plan.Page{TopLevel: true}, planLimit, 1<<20)
 	}

@@ -54,10 +54,10 @@ var sqlBegin = stmt.Exec0(`BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY`)
 
 var sqlCommit = stmt.Exec0(`COMMIT`)
 
-// Bitmap scans are enabled only for full-text search, because GIN indexes require them.
-var sqlEnableBitmapScan = stmt.Exec0(`SET LOCAL enable_bitmapscan = on`)
-
-var sqlDisableBitmapScan = stmt.Exec0(`SET LOCAL enable_bitmapscan = off`)
+// Bitmap scans are enabled only for full-text search, because GIN indexes require them. A bitmap that outgrows
+// work_mem keeps only pages, and all of their documents must then be analyzed again. 64 MB hold a million pages.
+var sqlEnableBitmapScan = stmt.Exec0(`
+SELECT set_config('enable_bitmapscan', 'on', true), set_config('work_mem', '64MB', true)`)
 
 type headArgs struct {
 	access.Reader
@@ -97,6 +97,8 @@ type head struct {
 	standby bool
 	// start is the seq of the requested position, or nil if the log does not have it.
 	start *int64
+	// since is the highest result of plan.Plan.Walk among the snapshot's plans.
+	since int64
 }
 
 // requirePrimary fails with Overloaded if the primary turns out to be a standby, where replication
@@ -109,7 +111,8 @@ func (h *head) requirePrimary() error {
 }
 
 // Query runs plans from plan.Rows in one snapshot. It returns the end of the community's log in that
-// snapshot, which of channels r can read, and each plan's events.
+// snapshot, which of channels r can read, and each plan's events. With an error from [Incomplete], it also
+// returns what it has found.
 func (s *Store) Query(
 	ctx context.Context, r access.Reader, channels []string, plans []plan.Plan, observe Observer,
 ) (Start, [][]Event, error) {
@@ -122,80 +125,79 @@ func query(ctx context.Context, run func(context.Context, reading) (head, error)
 	if r.hasHead {
 		r.plans[0].CheckChannels(r.channels)
 	}
-	var results [][]Event
-	r.reset = func() { results = make([][]Event, 0, len(r.plans)) }
-	r.scan = func(rows pgx.Rows, h *head) (int, error) {
-		var events []Event
-		var createdAt pgtype.Int8
-		var id pgtype.DriverBytes // aliases the read buffer until the next row
-		var raw commitlog.JSON
-		var readable []string
-		columns := []any{&h.standby, &h.Epoch, &h.Seq, &createdAt, &id, &raw, &readable, &h.Admitted}
-		_, err := pgx.ForEachRow(rows, columns, func() error {
-			h.Readable = append(h.Readable, readable...)
-			switch {
-			case !createdAt.Valid:
-			case len(id) != len(nostr.ID{}):
-				return fmt.Errorf("event ID has %d bytes, want 32", len(id))
-			default:
-				events = append(events, Event{CreatedAt: createdAt.Int64, ID: nostr.ID(id), Raw: raw})
-			}
-			return nil
-		})
-		results = append(results, events)
-		return len(events), err
+	results := make([][]Event, len(r.plans))
+	r.reset = func() { clear(results) }
+	r.scan = func(i int, rows pgx.Rows, h *head) (result plan.Result, err error) {
+		results[i], result.OverrunAt, err = scanEvents(rows, h)
+		result.Rows = int64(len(results[i]))
+		result.Bytes = Size(results[i])
+		return result, err
 	}
 	h, err := run(ctx, r)
-	if err != nil {
+	switch {
+	case err != nil:
 		return Start{}, nil, err
+	case h.since == plan.Nowhere:
+		return Start{}, nil, Incomplete(h.since)
 	}
-	return h.Start, results, nil
+	return h.Start, results, Incomplete(h.since)
 }
 
-// Count returns the number of distinct events that match any plan, capped at limit. If aggregated
-// is true, plans must be a single plan from plan.Count. Otherwise they must come from plan.IDs.
-func (s *Store) Count(
-	ctx context.Context, plans []plan.Plan, aggregated bool, limit int, observe Observer,
-) (int, error) {
-	count := 0
-	var seen map[nostr.ID]struct{}
-	err := s.run(ctx, plans, func() {
-		count = 0
-		seen = make(map[nostr.ID]struct{})
-	}, func(rows pgx.Rows) (int, error) {
-		n := 0
-		for ; rows.Next(); n++ {
-			if aggregated {
-				if err := rows.Scan(&count); err != nil {
-					return 0, err
-				}
-				continue
-			}
-			var raw pgtype.DriverBytes
-			if err := rows.Scan(&raw); err != nil {
-				return 0, err
-			}
-			if len(seen) < limit {
-				seen[nostr.ID(raw)] = struct{}{}
-			}
+// scanEvents reads the rows of a plan from plan.Rows. If the plan overran, it returns no events.
+func scanEvents(rows pgx.Rows, h *head) (events []Event, overrunAt *int64, err error) {
+	var createdAt pgtype.Int8
+	var id pgtype.DriverBytes // aliases the read buffer until the next row
+	var raw commitlog.JSON
+	var readable []string
+	columns := []any{&h.standby, &h.Epoch, &h.Seq, &createdAt, &id, &raw, &readable, &h.Admitted}
+	_, err = pgx.ForEachRow(rows, columns, func() error {
+		if len(readable) > 0 {
+			h.Readable = readable
 		}
-		return n, rows.Err()
+		switch {
+		case !createdAt.Valid || overrunAt != nil:
+		case len(id) == 0:
+			overrunAt = new(createdAt.Int64)
+			events = nil
+		case len(id) != len(nostr.ID{}):
+			return fmt.Errorf("event ID has %d bytes, want 32", len(id))
+		default:
+			events = append(events, Event{CreatedAt: createdAt.Int64, ID: nostr.ID(id), Raw: raw})
+		}
+		return nil
+	})
+	return events, overrunAt, err
+}
+
+// Count runs a plan from plan.Count.
+func (s *Store) Count(ctx context.Context, p plan.Plan, observe Observer) (count int, err error) {
+	err = s.run(ctx, []plan.Plan{p}, func(_ int, rows pgx.Rows) (int, error) {
+		count, err = pgx.CollectExactlyOneRow(rows, pgx.RowTo[int])
+		return count, err
 	}, observe)
-	if err != nil {
-		return 0, err
-	}
-	if !aggregated {
-		count = len(seen)
-	}
-	return min(count, limit), nil
+	return count, err
+}
+
+// IDs runs plans from plan.IDs in one snapshot, and returns each plan's IDs.
+func (s *Store) IDs(ctx context.Context, plans []plan.Plan, observe Observer) ([][]nostr.ID, error) {
+	lists := make([][]nostr.ID, len(plans))
+	err := s.run(ctx, plans, func(i int, rows pgx.Rows) (int, error) {
+		lists[i] = nil
+		var raw pgtype.DriverBytes
+		_, err := pgx.ForEachRow(rows, []any{&raw}, func() error {
+			lists[i] = append(lists[i], nostr.ID(raw))
+			return nil
+		})
+		return len(lists[i]), err
+	}, observe)
+	return lists, err
 }
 
 // Keys runs a plan from plan.Keys and returns the events' timestamps and concatenated IDs.
 func (s *Store) Keys(ctx context.Context, p plan.Plan, observe Observer) (createdAt []int64, ids []byte, err error) {
-	err = s.run(ctx, []plan.Plan{p}, func() {
+	err = s.run(ctx, []plan.Plan{p}, func(_ int, rows pgx.Rows) (int, error) {
 		createdAt = nil
 		ids = nil
-	}, func(rows pgx.Rows) (int, error) {
 		var at int64
 		var id pgtype.DriverBytes
 		_, err := pgx.ForEachRow(rows, []any{&at, &id}, func() error {
@@ -213,11 +215,9 @@ func (s *Store) Keys(ctx context.Context, p plan.Plan, observe Observer) (create
 func (s *Store) CountWithSketch(
 	ctx context.Context, p plan.Plan, offset int, observe Observer,
 ) (n int, registers hll.Registers, err error) {
-	err = s.run(ctx, []plan.Plan{p}, func() {
-		n = 0
+	err = s.run(ctx, []plan.Plan{p}, func(_ int, rows pgx.Rows) (int, error) {
 		registers = hll.Registers{}
-	}, func(rows pgx.Rows) (int, error) {
-		for ; rows.Next(); n++ {
+		for n = 0; rows.Next(); n++ {
 			var raw pgtype.DriverBytes
 			if err := rows.Scan(&raw); err != nil {
 				return 0, err
@@ -231,117 +231,3 @@ func (s *Store) CountWithSketch(
 	}, observe)
 	return n, registers, err
 }
-
-// run is like runBatch for a caller that needs no position.
-func (s *Store) run(
-	ctx context.Context, plans []plan.Plan, reset func(), scan func(pgx.Rows) (int, error), observe Observer,
-) error {
-	_, err := s.runBatch(ctx, reading{
-		plans: plans, observe: observe, reset: reset,
-		scan: func(rows pgx.Rows, _ *head) (int, error) { return scan(rows) },
-	})
-	return err
-}
-
-// reading describes plans to run in one snapshot.
-type reading struct {
-	reader access.Reader
-	// channels are the candidates for Start.Readable.
-	channels []string
-	// after is an optional position to resolve.
-	after *commitlog.Position
-	plans []plan.Plan
-	// hasHead is true if the plans' rows include the head, which scan must then set.
-	hasHead bool
-	// reset discards the results of an earlier attempt. It is called before each one.
-	reset func()
-	// scan reads the rows of the next plan, and returns their number.
-	scan    func(pgx.Rows, *head) (int, error)
-	observe Observer
-}
-
-// runBatch refines the plans of r, runs them in one round trip, and returns the head in its snapshot.
-func (s *Store) runBatch(ctx context.Context, r reading) (h head, err error) {
-	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, onReplica bool) error {
-		h = head{}
-		r.reset()
-		if err := r.refine(ctx, conn); err != nil {
-			return err
-		}
-		alone := r.hasHead && len(r.plans) == 1 && !isFullText(&r.plans[0])
-		b := &pgx.Batch{}
-		if !alone && !onReplica {
-			sqlBegin().Queue(b)
-		}
-		r.queue(b, &h)
-		if !alone || onReplica {
-			sqlCommit().Queue(b)
-		}
-		if err := conn.SendBatch(ctx, b).Close(); err != nil || onReplica {
-			return err
-		}
-		return h.requirePrimary()
-	})
-	return h, err
-}
-
-// refine lets each plan choose its driver.
-func (r *reading) refine(ctx context.Context, conn *pgx.Conn) error {
-	for i := range r.plans {
-		err := r.plans[i].Refine(func(sql string, args []any) (e plan.Extent, err error) {
-			//nolint:forbidigo // package plan generates the statement, and tests its plans
-			err = conn.QueryRow(ctx, sql, args...).Scan(&e.Entries, &e.Span)
-			return e, err
-		})
-		if err != nil {
-			return fmt.Errorf("choose an index for plan %s: %w", r.plans[i].Shape, err)
-		}
-	}
-	return nil
-}
-
-// queue adds the statements of r to b.
-func (r *reading) queue(b *pgx.Batch, h *head) {
-	if !r.hasHead {
-		var epoch, seq *int64
-		if r.after != nil {
-			epoch = &r.after.Epoch
-			seq = &r.after.Seq
-		}
-		args := headArgs{Reader: r.reader, Channels: r.channels, Epoch: epoch, Seq: seq}
-		sqlReadHead(args).QueueEach(b, func(row headRow) error {
-			h.standby = row.Standby
-			h.Epoch = row.Epoch
-			h.Seq = row.Seq
-			h.start = row.Start
-			h.Admitted = row.Admitted
-			h.Readable = row.Readable
-			return nil
-		})
-	}
-	last := time.Now()
-	bitmaps := false
-	for i := range r.plans {
-		p := &r.plans[i]
-		switch {
-		case isFullText(p) && !bitmaps:
-			sqlEnableBitmapScan().Queue(b)
-		case !isFullText(p) && bitmaps:
-			sqlDisableBitmapScan().Queue(b)
-		}
-		bitmaps = isFullText(p)
-		//nolint:forbidigo // package plan generates the statement, and tests its plans
-		b.Queue(p.SQL, p.Args...).Query(func(rows pgx.Rows) error {
-			n, err := r.scan(rows, h)
-			if err != nil {
-				return fmt.Errorf("run plan %s: %w", p.Shape, err)
-			}
-			now := time.Now()
-			r.observe(p, now.Sub(last), n)
-			last = now
-			return nil
-		})
-	}
-}
-
-func isFullText(p *plan.Plan) bool { return p.Shape.Driver == plan.DriverText }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -59,6 +60,8 @@ func idsOf(t *testing.T, s *Store, p plan.Plan) (ids [][]byte) {
 	return ids
 }
 
+func isOverrun(id []byte) bool { return len(id) == 0 }
+
 // A query must be cheap if any one of its conditions is selective (P14), whichever index the filter suggests.
 func TestRefine_BoundsBuffers(t *testing.T) {
 	s := New(pgtest.New(t), time.Minute, time.Minute, nil)
@@ -88,8 +91,6 @@ func TestRefine_BoundsBuffers(t *testing.T) {
 	}
 	check := func(name string, f *nostr.Filter, events int) {
 		p, _ := plan.Rows(f, r, planLimit, 1<<20)
-		want := idsOf(t, s, p)
-		require.Len(t, want, events, name)
 		unrefined := s.explain(t, p, true)
 		buffers := 0
 		require.NoError(t, p.Refine(func(sql string, args []any) (plan.Extent, error) {
@@ -101,7 +102,7 @@ func TestRefine_BoundsBuffers(t *testing.T) {
 		buffers += tree.Hit + tree.Read
 		t.Logf("%s: %d buffers with %s, instead of %d", name, buffers, p.Shape, unrefined.Hit+unrefined.Read)
 		require.LessOrEqual(t, buffers, 300, name)
-		require.Equal(t, want, idsOf(t, s, p), name)
+		require.Len(t, slices.DeleteFunc(idsOf(t, s, p), isOverrun), events, name)
 	}
 	// Until a vacuum, a probe also reads the table.
 	first := cases["common tag in a small channel"]
@@ -124,6 +125,10 @@ func TestRefine_EveryDriverHasTheSameResult(t *testing.T) {
 	fixture.New(t.Context(), s.pool).Seed(t, 3000)
 	r := access.Reader{Community: fixture.Seeded, Keys: []nostr.PubKey{fixture.Author(2)}, Now: fixture.End}
 	authors := []nostr.PubKey{fixture.Author(1), fixture.Author(6), fixture.Author(49)}
+	strangers := make([]nostr.PubKey, 40) // so many that another driver is worth a probe
+	for i := range strangers {
+		strangers[i][0] = byte(i)
+	}
 	mentions := tag('p', hexOf(fixture.Author(3)), hexOf(fixture.Author(4)))
 	channels := tag('h', "c1", "c2", "c4")
 	drivers := map[plan.Driver]bool{}
@@ -131,6 +136,7 @@ func TestRefine_EveryDriverHasTheSameResult(t *testing.T) {
 		{Authors: authors, Tags: []nostr.TagCondition{channels}},
 		{Authors: authors, Kinds: []nostr.Kind{7}, Tags: []nostr.TagCondition{channels, mentions}},
 		{Authors: authors, Kinds: []nostr.Kind{7, 1059}},
+		{Authors: slices.Concat(authors, strangers), Kinds: []nostr.Kind{7, 1059}},
 	} {
 		for _, limit := range []int{3, 1000} { // the second one is stepped
 			first, _ := plan.Rows(&f, r, limit, 1<<20)

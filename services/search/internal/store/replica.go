@@ -105,7 +105,7 @@ func (s *Store) Read(ctx context.Context, fn func(ctx context.Context, conn *pgx
 	var refused error // says nothing about the health of the replica
 	err := s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, _ bool) error {
 		err := fn(ctx, conn)
-		if fault.ReasonOf(err) == fault.NotFound {
+		if fault.ReasonOf(err) == fault.NotFound || IsIncomplete(err) {
 			refused = err
 			return nil
 		}

@@ -137,12 +137,13 @@ FROM ingest.moderation_actions WHERE community_id = $1 ORDER BY id DESC LIMIT $2
 
 // The rows are then sorted.
 var sqlRestrictions = stmt.Query2[tenant.ID, int, Restriction](`
-SELECT pubkey, true AS banned, reason, decided_by, decided_at, expires_at FROM ingest.banned_pubkeys
-WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())
-UNION ALL
-SELECT pubkey, false, reason, decided_by, decided_at, expires_at FROM ingest.timeouts
-WHERE community_id = $1 AND expires_at > now()
-ORDER BY 5 DESC, 1 LIMIT $2`, stmt.ScansCommunity("banned_pubkeys", "timeouts"))
+SELECT * FROM (
+    SELECT pubkey, true AS banned, reason, decided_by, decided_at, expires_at FROM ingest.banned_pubkeys
+    WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())
+    UNION ALL
+    SELECT pubkey, false, reason, decided_by, decided_at, expires_at FROM ingest.timeouts
+    WHERE community_id = $1 AND expires_at > now()
+) AS b ORDER BY `+byOwnerLast+`, decided_at DESC, pubkey LIMIT $2`, stmt.ScansCommunity("banned_pubkeys", "timeouts"))
 
 // Limits on reading reports. The per-member quotas keep one member from burying other reports.
 const (

@@ -35,7 +35,7 @@ func (s *Store) Resume(
 			events = map[int64][]byte{}
 			complete = math.MaxInt64
 		},
-		scan: func(rows pgx.Rows, _ *head) (int, error) {
+		scan: func(_ int, rows pgx.Rows, _ *head) (plan.Result, error) {
 			var seq, size int64
 			var raw commitlog.JSON
 			n := 0
@@ -48,7 +48,7 @@ func (s *Store) Resume(
 			if n == w.Rows || size >= w.Bytes {
 				complete = min(complete, seq)
 			}
-			return n, err
+			return plan.Result{Rows: int64(n)}, err
 		},
 	})
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 //
 // BEGIN and COMMIT travel with the first and the last statement where they can, which saves two round trips.
 type Snapshot struct {
+	store     *Store
 	conn      *pgx.Conn
 	onReplica bool
 }
@@ -23,7 +24,7 @@ type Snapshot struct {
 func (s *Store) InSnapshot(ctx context.Context, fn func(context.Context, Snapshot) error) error {
 	return s.Read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		onReplica := inTransaction(conn) // see readFunc
-		if err := fn(ctx, Snapshot{conn, onReplica}); err != nil || !inTransaction(conn) {
+		if err := fn(ctx, Snapshot{s, conn, onReplica}); err != nil || !inTransaction(conn) {
 			recoverConn(ctx, conn)
 			return err
 		}
@@ -42,6 +43,9 @@ func (s Snapshot) Conn(ctx context.Context) (*pgx.Conn, error) {
 	return s.conn, nil
 }
 
+// Budget returns [Store.Budget].
+func (s Snapshot) Budget() int64 { return s.store.Budget }
+
 // newBatch returns a batch whose statements run within the transaction.
 func (s Snapshot) newBatch() *pgx.Batch {
 	b := &pgx.Batch{}
@@ -58,18 +62,9 @@ func (s Snapshot) Query(
 	return query(ctx, s.runBatch, reading{reader: r, channels: channels, plans: plans, observe: observe})
 }
 
-// runBatch is like [Store.runBatch].
-func (s Snapshot) runBatch(ctx context.Context, r reading) (h head, err error) {
-	r.reset()
-	if err := r.refine(ctx, s.conn); err != nil {
-		return h, err
-	}
-	b := s.newBatch()
-	r.queue(b, &h)
-	if err := s.conn.SendBatch(ctx, b).Close(); err != nil || s.onReplica {
-		return h, err
-	}
-	return h, h.requirePrimary()
+// runBatch is like [Store.runBatch]. It takes no slot for slow work, because it holds a connection already.
+func (s Snapshot) runBatch(ctx context.Context, r reading) (head, error) {
+	return s.walk(ctx, r, s.Budget())
 }
 
 func inTransaction(conn *pgx.Conn) bool { return conn.PgConn().TxStatus() != 'I' }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -16,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc/querymux"
+	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
 
 // maxAttempts limits how often a read is tried. Retries cover stale pooled connections after a
@@ -24,11 +26,18 @@ const maxAttempts = 3
 
 // Store runs statements on a connection pool. It is safe for concurrent use.
 type Store struct {
+	// Budget is the highest budget of plan.Plan.Walk. Set it before using the Store.
+	Budget int64
+
 	pool                         *pgxpool.Pool
 	acquireTimeout, queryTimeout time.Duration
 	// bulk limits the connections used by potentially slow reads. The remainder is reserved for host
 	// lookups and access checks. Communities wait in a fair queue.
 	bulk *limit.Shares
+	// slow limits the part of bulk that searches and long walks use.
+	slow *limit.Shares
+	// hasIndexes is true once all of schema.Indexes have been seen.
+	hasIndexes *atomic.Bool
 	// replica is nil if all reads use pool.
 	replica *Replica
 }
@@ -39,6 +48,9 @@ const (
 	minConnsToReserve = 4
 )
 
+// slowShare limits slow work to 1/slowShare of the connections for bulk reads.
+const slowShare = 3
+
 // New returns a Store that uses pool. acquireTimeout limits the wait for a connection, and
 // queryTimeout limits each read once it has one. meter may be nil.
 func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration, meter metric.Meter) *Store {
@@ -48,7 +60,11 @@ func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration, meter m
 	}
 	bulk := limit.NewShares(meter, "search.connections", limit.FairQueue(bulkConns))
 	bulk.ObserveWait = querymux.NoteWait
-	return &Store{pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout, bulk: bulk}
+	return &Store{
+		Budget: plan.FullBudget, pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout, bulk: bulk,
+		hasIndexes: new(atomic.Bool),
+		slow:       limit.NewShares(meter, "search.slow-reads", limit.FairQueue(max(bulkConns/slowShare, 1))),
+	}
 }
 
 // read runs fn on a pooled connection, retrying after a broken connection or a deadlock. fn must be
@@ -77,15 +93,25 @@ var errAcquireTimeout = errors.New("timed out waiting for a database connection"
 
 // readBulk is like read but does not use the reserved connections.
 func (s *Store) readBulk(ctx context.Context, fn func(context.Context, *pgx.Conn) error) error {
+	return s.withSlot(ctx, s.bulk, func() error { return s.read(ctx, fn) })
+}
+
+// asSlowWork calls fn, which may keep one connection busy for a second, within the share of such work. Waiting
+// for that share is no sign of overload, because other reads do not wait with it.
+func (s *Store) asSlowWork(ctx context.Context, fn func() error) error {
+	return s.withSlot(ctx, s.slow, fn)
+}
+
+func (s *Store) withSlot(ctx context.Context, slots *limit.Shares, fn func() error) error {
 	acquireCtx, cancel := context.WithTimeoutCause(ctx, s.acquireTimeout, errAcquireTimeout)
 	defer cancel()
 	community, _ := tenant.From(ctx)
-	slot, err := s.bulk.Acquire(acquireCtx, limit.QuotaOwner{Community: community}, 1)
+	slot, err := slots.Acquire(acquireCtx, limit.QuotaOwner{Community: community}, 1)
 	if err != nil {
 		return toFault(ctx, fmt.Errorf("acquire query slot: %w", err))
 	}
 	defer slot.Release()
-	return s.read(ctx, fn)
+	return fn()
 }
 
 // readOnce makes one attempt and reports whether it acquired a connection.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -18,24 +19,46 @@ type Hit struct {
 	CreatedAt int64
 	ID        nostr.ID
 	// Edit is the edit whose text matched, or zero if the event was not edited.
-	Edit  nostr.ID
+	Edit nostr.ID
+	// Size is the length of the event's JSON, in bytes.
+	Size  int64
 	Score float64
 }
 
+// Found is the result of one step of a full-text search.
+type Found struct {
+	// Hits are newest first. If they reach the plan's limit, the other fields are zero.
+	Hits []Hit
+	// Since is the created_at from which on the step has searched, or 0 if no document is older.
+	Since int64
+	// Spent is what the step has used.
+	Spent plan.Step
+}
+
 // Hits runs a plan from plan.Hits.
-func (s *Store) Hits(ctx context.Context, p plan.Plan, observe Observer) (hits []Hit, err error) {
-	collect := func(rows pgx.Rows) (n int, err error) {
-		hits, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (h Hit, err error) {
-			var id, edit []byte
-			err = row.Scan(&h.CreatedAt, &id, &edit, &h.Score)
-			copy(h.ID[:], id)
+func (s *Store) Hits(ctx context.Context, p plan.Plan, observe Observer) (found Found, err error) {
+	collect := func(_ int, rows pgx.Rows) (int, error) {
+		found = Found{}
+		var h Hit
+		var id, edit []byte
+		var createdAt, cost, segments pgtype.Int8
+		_, err := pgx.ForEachRow(rows, []any{&createdAt, &id, &edit, &h.Size, &h.Score, &cost, &segments}, func() error {
+			if id == nil {
+				found.Since = createdAt.Int64
+				found.Spent = plan.Step{Cost: cost.Int64, Segments: segments.Int64}
+				return nil
+			}
+			h.CreatedAt = createdAt.Int64
+			h.ID = nostr.ID(id)
+			h.Edit = nostr.ID{}
 			copy(h.Edit[:], edit)
-			return h, err
+			found.Hits = append(found.Hits, h)
+			return nil
 		})
-		return len(hits), err
+		return len(found.Hits), err
 	}
-	err = s.run(ctx, []plan.Plan{p}, func() {}, collect, observe)
-	return hits, err
+	err = s.asSlowWork(ctx, func() error { return s.run(ctx, []plan.Plan{p}, collect, observe) })
+	return found, err
 }
 
 type channelNamesRow struct {

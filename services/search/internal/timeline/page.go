@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -61,9 +62,15 @@ type sideArgs struct {
 	Thread          []byte
 	Kinds           []int32
 	Limit, MaxBytes int
+	Budget          int64
 }
 
-var sqlSides = map[side]func(sideArgs) stmt.Rows[commitlog.JSON]{
+type sideRow struct {
+	Body    commitlog.JSON
+	Stopped bool
+}
+
+var sqlSides = map[side]func(sideArgs) stmt.Rows[sideRow]{
 	{false, ascending}:  declareSide(scanChannel, ascending, "events_channel"),
 	{false, descending}: declareSide(scanChannel, descending, "events_channel"),
 	{true, ascending}:   declareSide(scanThread, ascending, "replies_root"),
@@ -75,36 +82,47 @@ var sqlSides = map[side]func(sideArgs) stmt.Rows[commitlog.JSON]{
 //
 // Any @limit matches bound the page: the true nearest ones arrived no further away. The first scan finds
 // that bound, and the second sorts everything within it.
-func declareSide(source scan, direction, index string) func(sideArgs) stmt.Rows[commitlog.JSON] {
+//
+// The first scan gives up after @budget events, for example in the channel of a bot that is being erased. The
+// last row then has stopped set, and no body.
+func declareSide(source scan, direction, index string) func(sideArgs) stmt.Rows[sideRow] {
 	near := `@arrived_at::bigint - ` + window
 	rough := source(near, endOfTime, direction)
-	exact := source(near, `(SELECT max(arrived_at) FROM rough) + `+window, direction)
+	bound := `(SELECT max(arrived_at) FROM rough WHERE NOT stopped)`
+	exact := source(near, bound+` + `+window, direction)
 	beyond := ">"
 	if direction == descending {
 		near = `@arrived_at::bigint + ` + window
 		rough = source("0", near, direction)
-		exact = source(`(SELECT min(arrived_at) FROM rough) - `+window, near, direction)
+		bound = `(SELECT min(arrived_at) FROM rough WHERE NOT stopped)`
+		exact = source(bound+` - `+window, near, direction)
 		beyond = "<"
 	}
-	matches := func(events string) string {
-		return `SELECT ` + arrival + ` AS arrived_at, e.seq FROM t CROSS JOIN LATERAL (` + events + ` OFFSET 0) AS e
-    WHERE e.kind = ANY (@kinds::integer[])
+	matches := `e.kind = ANY (@kinds::integer[])
         AND (` + arrival + `, e.seq) ` + beyond + ` (@arrived_at, @seq::bigint) AND ` + visible
-	}
 	order := `k.arrived_at ` + direction + `, k.seq ` + direction
-	return stmt.Query[sideArgs, commitlog.JSON](access.ReaderCTE+`,
+	return stmt.Query[sideArgs, sideRow](access.ReaderCTE+`,
 t AS MATERIALIZED (
     SELECT ch.id AS channel_id, @thread::bytea AS root_id FROM (`+readableChannel+`) AS ch
     WHERE @thread = '' OR ingest.thread_channel(@community, @thread) = ch.id
 ),
-rough AS MATERIALIZED (`+matches(rough)+` LIMIT @limit)
-SELECT CASE WHEN sum(e.size) OVER (ORDER BY `+order+` ROWS UNBOUNDED PRECEDING) - e.size < @max_bytes
-    THEN e.body END
+rough AS MATERIALIZED (
+    SELECT `+arrival+` AS arrived_at, e.n > @budget AS stopped FROM t CROSS JOIN LATERAL (
+        SELECT *, row_number() OVER (ROWS UNBOUNDED PRECEDING) AS n FROM (`+rough+` OFFSET 0) AS e
+    ) AS e
+    WHERE e.n > @budget OR `+matches+` LIMIT @limit
+)
+(SELECT CASE WHEN sum(e.size) OVER (ORDER BY `+order+` ROWS UNBOUNDED PRECEDING) - e.size < @max_bytes
+    THEN e.body END AS body, false AS stopped
 FROM (
-    SELECT * FROM (`+matches(exact)+` AND EXISTS (SELECT FROM rough)) AS k ORDER BY `+order+` LIMIT @limit
+    SELECT * FROM (
+        SELECT `+arrival+` AS arrived_at, e.seq FROM t CROSS JOIN LATERAL (`+exact+` OFFSET 0) AS e
+        WHERE `+matches+` AND `+bound+` `+beyond+`= `+arrival+` AND EXISTS (SELECT FROM rough WHERE NOT stopped)
+    ) AS k ORDER BY `+order+` LIMIT @limit
 ) AS k
 CROSS JOIN ingest.events_by_seq(@community, k.seq) AS e
-ORDER BY `+order, stmt.Uses(index))
+ORDER BY `+order+`)
+UNION ALL SELECT NULL, true WHERE EXISTS (SELECT FROM rough WHERE stopped)`, stmt.Uses(index))
 }
 
 // position is a point in arrival order.
@@ -116,14 +134,21 @@ type pageReader struct {
 
 	conn   *pgx.Conn
 	reader access.Reader
+	budget int64
 }
+
+var errNoMatchInBudget = fault.New(fault.Invalid, "incomplete result: too many events to examine, which are of "+
+	"other kinds or are being erased; ask for other kinds, or try again later").WithCode(errcode.Incomplete)
 
 // Page returns a page of JSON events without related ones. r has one key, and req must be valid. It
 // fails with NotFound if the channel or the anchor is missing or hidden.
+//
+// It examines up to budget events on each side of the anchor. If that ends a side early, the page says that there
+// are more. If the side has no event at all then, Page fails with errcode.Incomplete.
 func Page(
-	ctx context.Context, conn *pgx.Conn, r access.Reader, req api.HistoryRequest,
+	ctx context.Context, conn *pgx.Conn, r access.Reader, req api.HistoryRequest, budget int64,
 ) (page Events, err error) {
-	p := pageReader{HistoryRequest: req, conn: conn, reader: r}
+	p := pageReader{HistoryRequest: req, conn: conn, reader: r, budget: budget}
 	if len(p.Kinds) == 0 {
 		p.Kinds = api.MessageKinds()
 	}
@@ -178,14 +203,17 @@ func (p *pageReader) read(
 	}
 	found, err := sqlSides[side{!p.Thread.IsZero(), direction}](sideArgs{
 		Reader: p.reader, position: at, Channel: p.Channel, Thread: api.IDBytes(p.Thread), Kinds: kinds,
-		Limit: limit + 1, MaxBytes: maxSideBytes,
+		Limit: limit + 1, MaxBytes: maxSideBytes, Budget: p.budget,
 	}).All(ctx, p.conn)
 	if err != nil {
 		return nil, false, fmt.Errorf("read timeline: %w", err)
 	}
-	for _, raw := range found {
-		if raw != nil && len(events) < limit {
-			events = append(events, raw)
+	if len(found) > 0 && found[0].Stopped {
+		return nil, false, errNoMatchInBudget
+	}
+	for _, row := range found {
+		if row.Body != nil && len(events) < limit {
+			events = append(events, row.Body)
 		}
 	}
 	if direction == descending {

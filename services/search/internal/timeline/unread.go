@@ -23,20 +23,23 @@ var unreadLimits = map[string]any{
 	"max_threads":  200,
 	// The messages that one scan of a timeline examines.
 	"max_scan": 10000,
-	// The user's own messages that are considered, and the user's newest events that they are taken from.
-	"max_recent":      500,
+	// The period in which a user's messages and mentions are recent. Older ones would make a summary's cost follow
+	// the community's age (P18), so only a few of those are considered.
+	"recent_seconds": 30 * 24 * 60 * 60,
+	// The newest events of the user that are examined, among the recent ones and among the older ones. The
+	// messages among them are considered, up to a quarter of the limit. The same holds for the events that
+	// name the user. A group's tag has only the lower limit.
 	"max_recent_scan": 2000,
+	"max_old_scan":    200,
+	// The threads that the user has chosen to follow.
+	"max_chosen": 500,
 	// The user's groups whose mentions are considered, most recently joined first.
 	"max_groups": 100,
-	// A tag's own key finds mentions of any age. Anyone can fill its scan with other events, even hidden
-	// ones. The newest quarter of the limit is kept.
-	"max_user_scan":  2000,
-	"max_group_scan": 200,
-	// The keys of single channels find the mentions of the last 30 days, whatever happens elsewhere. These
-	// limits apply to the user, and to each of their groups.
+	// Anyone can fill the scan of a tag's own key with other events, even hidden ones. The keys of single
+	// channels find the recent mentions, whatever happens elsewhere. These limits apply to the user, and to each
+	// of their groups.
 	"max_mention_channels": 10000,
 	"max_channel_mentions": 100,
-	"mention_seconds":      30 * 24 * 60 * 60,
 	// The mentions in total.
 	"max_mentions": 5000,
 	// The size of the result.

@@ -37,10 +37,10 @@ joined AS MATERIALIZED (
 
 -- The tags that name the user or one of their groups.
 names AS MATERIALIZED (
-    SELECT {{user_tag}} AS key, 0 AS since, true AS personal, {{max_user_scan}} AS scan
+    SELECT {{user_tag}} AS key, 0 AS since, true AS personal
     UNION ALL
     (SELECT ingest.index_key(@community, '{{group_tag}}', convert_to(g.handle, 'UTF8')),
-        floor(date_part('epoch', g.added_at))::bigint, false, {{max_group_scan}}
+        floor(date_part('epoch', g.added_at))::bigint, false
     FROM ingest.group_members g WHERE g.pubkey = @user AND g.community_id = @community
     ORDER BY g.added_at DESC LIMIT {{max_groups}})
 ),
@@ -58,14 +58,16 @@ tagged AS (
                 WHERE k.key > step.key AND k.key <= (n.key | {{channel_mask}}) ORDER BY k.key LIMIT 1)
             FROM step WHERE step.key IS NOT NULL
         )
-        SELECT key, greatest(n.since, CASE WHEN key <> n.key THEN @now::bigint - {{mention_seconds}} END) AS since
-        FROM step OFFSET 1 LIMIT {{max_mention_channels}}
+        (SELECT key, greatest(n.since, CASE WHEN key <> n.key THEN @now::bigint - {{recent_seconds}} END) AS since,
+            CASE WHEN key = n.key THEN {{max_old_scan}} ELSE {{max_channel_mentions}} END AS scan
+        FROM step OFFSET 1 LIMIT {{max_mention_channels}})
+        UNION ALL SELECT n.key, @now::bigint - {{recent_seconds}}, {{max_recent_scan}} WHERE n.personal
     ) AS c
     CROSS JOIN LATERAL (
         SELECT e.seq FROM (
             SELECT k.community_id, k.seq, k.kind FROM ingest.event_tags k
             WHERE k.key = c.key AND k.ord >= (least(c.since, {{end_of_time}}) << 30)
-            ORDER BY k.ord DESC LIMIT CASE WHEN c.key = n.key THEN n.scan ELSE {{max_channel_mentions}} END
+            ORDER BY k.ord DESC LIMIT c.scan
         ) AS e
         WHERE e.community_id = @community AND ({{is_message}} OR n.personal AND e.kind = {{edit_kind}})
             -- The newest event with a channel's key tells whether to skip that channel.
@@ -73,7 +75,7 @@ tagged AS (
                 SELECT FROM (SELECT k.seq FROM ingest.event_tags k WHERE k.key = c.key ORDER BY k.ord DESC LIMIT 1) AS k
                 CROSS JOIN ingest.events_by_seq(@community, k.seq) AS e
                 WHERE {{in_scope}} AND {{readable}}))
-        LIMIT CASE WHEN c.key = n.key THEN n.scan / 4 END
+        LIMIT CASE WHEN c.key = n.key THEN c.scan / 4 END
     ) AS k
     LIMIT {{max_mentions}}
 ),
@@ -89,11 +91,18 @@ involved AS MATERIALIZED (
         CROSS JOIN ingest.events_by_seq(@community, k.seq) AS e
         WHERE k.key = ANY (e.tag_keys) AND (NOT k.personal OR {{not_attribution}})
         UNION ALL
-        (SELECT e.* FROM (
-            SELECT * FROM ingest.events e
-            WHERE e.community_id = @community AND e.author_key = (SELECT ingest.author_key(@user))
-            ORDER BY e.ord DESC LIMIT {{max_recent_scan}}
-        ) AS e WHERE e.pubkey = @user AND {{is_message}} LIMIT {{max_recent}})
+        SELECT e.* FROM (VALUES
+            ({{end_of_time}}, @now::bigint - {{recent_seconds}}, {{max_recent_scan}}),
+            (@now::bigint - {{recent_seconds}}, 0, {{max_old_scan}})
+        ) AS period (before, since, scan)
+        CROSS JOIN LATERAL (
+            SELECT e.* FROM (
+                SELECT * FROM ingest.events e
+                WHERE e.community_id = @community AND e.author_key = (SELECT ingest.author_key(@user))
+                    AND e.ord >= (period.since << 30) AND e.ord < (period.before << 30)
+                ORDER BY e.ord DESC LIMIT period.scan
+            ) AS e WHERE e.pubkey = @user AND {{is_message}} LIMIT period.scan / 4
+        ) AS e
         OFFSET 0
     ) AS e
     WHERE {{admitted}} AND e.channel_id IS NOT NULL AND {{in_scope}} AND {{readable}} AND {{visible}}
@@ -108,7 +117,7 @@ threads AS MATERIALIZED (
             SELECT e.channel_id, e.root_id, NULL, NULL FROM (
                 SELECT p.channel_id, p.root_id FROM ingest.read_positions p
                 WHERE p.community_id = @community AND p.pubkey = @user AND p.rewound_at IS NOT NULL
-                ORDER BY p.rewound_at DESC LIMIT {{max_recent}}
+                ORDER BY p.rewound_at DESC LIMIT {{max_chosen}}
             ) AS e
             WHERE e.root_id <> '' AND {{admitted}} AND {{in_scope}} AND {{readable}}
         ) AS f GROUP BY channel_id, root_id

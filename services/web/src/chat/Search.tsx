@@ -10,7 +10,7 @@ import { api } from "../relay/http";
 import { attachmentsOf, nameOf } from "../relay/media";
 import type { SearchHit, SearchPage, SearchRequest } from "../relay/schema";
 import { contextPath } from "../state/links";
-import { formatRecent } from "../ui/format";
+import { formatDateTime, formatRecent } from "../ui/format";
 import { Page } from "../ui/layout";
 import { Author } from "../ui/people";
 import { Async, Empty } from "../ui/states";
@@ -64,7 +64,9 @@ function Results({ query }: { query: string }) {
     (body) => api("POST /search", { body }),
   );
   const hits = result.data?.flatMap((page) => page.hits) ?? [];
-  const empty = (
+  const last = result.data?.at(-1);
+  // A search that stopped at its budget has not shown that nothing matches.
+  const empty = !last?.next_cursor && (
     <Empty icon={SearchX} title="No results">
       Check the spelling, or try other words.
     </Empty>
@@ -79,13 +81,18 @@ function Results({ query }: { query: string }) {
       <Async result={result}>
         {() => (hits.length === 0 ? empty : hits.map((hit) => <Result key={hit.event.id} {...hit} />))}
       </Async>
-      {result.data?.at(-1)?.next_cursor && (
+      {last?.searched_since && (
+        <Text role="status" size="sm" c="dimmed">
+          {`Messages from before ${formatDateTime(last.searched_since)} have not been searched yet.`}
+        </Text>
+      )}
+      {last?.next_cursor && (
         <Button
           variant="default"
           loading={result.isValidating}
           onClick={() => result.setSize(result.size + 1)}
         >
-          More results
+          {last.searched_since ? "Search further back" : "More results"}
         </Button>
       )}
     </>

@@ -1556,6 +1556,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/turns/{turn}/narrow": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Removes channels and repositories from what a running turn can read
+         * @description It never adds any. A harness calls it before the turn reads anything, so that the turn has no more access than the turns that wrote its files. Caller: member. Maximum body: 32 KiB.
+         */
+        post: operations["NarrowTurn"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/turns/{turn}/output": {
         parameters: {
             query?: never;
@@ -3697,6 +3717,7 @@ export interface components {
          *     - `credential_ended` (401) means that the session or API token is unknown, has expired or was revoked.
          *     - `key_not_held` (403) means that the relay cannot sign for the caller, because it does not hold the key.
          *     - `recent_sign_in_required` (403) means that the session is too old for the operation. Sign in again.
+         *     - `incomplete` (400) means that a read has used up its budget. The message says how to continue.
          *     - `unknown_parameter` (400) means that the operation has no such query parameter or body field.
          *     - `unknown_route` (404) means that no community has the hostname, or that no operation has the path.
          *     - `method_not_allowed` (405) means that the path does not support the method.
@@ -3758,7 +3779,7 @@ export interface components {
          *     - `successor_required` means that the transfer must name the new key.
          * @enum {string}
          */
-        Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "approval_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "declared" | "clock_skew" | "banned" | "sign_in_required" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required";
+        Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "incomplete" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "approval_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "declared" | "clock_skew" | "banned" | "sign_in_required" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required";
         /** @description Commit is a Git commit. Whoever wrote it chose its author and time, and the relay does not verify them. Its texts show each invisible character as its code point, such as ⟨U+202E⟩. */
         Commit: {
             id: string;
@@ -4999,6 +5020,8 @@ export interface components {
             next_cursor?: string;
             /** @description any_word is true if no event has all of the query's words. Each hit then has at least one word. */
             any_word?: boolean;
+            /** @description searched_since is set if the search stopped at its budget. Events from before this time, in Unix seconds, have not been searched yet. next_cursor continues with them. */
+            searched_since?: number;
         };
         /** @description SearchRequest selects a page of matches. */
         SearchRequest: {
@@ -5364,6 +5387,8 @@ export interface components {
             person?: string;
             /** @description shared is true if others than its owner may prompt the agent. One person must then not get all of its slots. */
             shared?: boolean;
+            /** @description workflow is the id of the workflow that wrote the first prompt, if any. Other people may have chosen parts of that prompt, so the turn must not share files with the turns that asker has prompted in person. */
+            workflow?: string;
             /** @description template is the text that a workflow's owner wrote, if the prompt is from a workflow. */
             template?: string;
             /** @description channels are the IDs of the channels that the credential can read now. */
@@ -5414,7 +5439,7 @@ export interface components {
             stop: boolean;
             /** @description waiting is true while one of the turn's approvals is pending. The approval's deadline then replaces any timeout of the harness. */
             waiting?: boolean;
-            /** @description yield is true if the asker has sent a newer prompt in the conversation. The harness should let the running command complete, and then finish the turn with TurnResult.Yielded. */
+            /** @description yield is true if the asker has sent a newer prompt in the conversation. The harness should let the running command complete, and then finish the turn with TurnResult.Yielded. It should not wait for an approval. */
             yield?: boolean;
         };
         /** @description TurnProgress is a snapshot of a turn's work, as the agent reported it. */
@@ -5468,6 +5493,13 @@ export interface components {
             /** @description input_tokens and output_tokens are the model's use in the whole turn. */
             input_tokens: number;
             output_tokens: number;
+        };
+        /** @description TurnSources lists what a turn may continue to read. */
+        TurnSources: {
+            /** @description channels are IDs from Turn.Channels. The turn's own channel always remains. */
+            channels?: string[];
+            /** @description repositories are names from Turn.Repositories. The channel of each must be in channels. */
+            repositories?: string[];
         };
         /** @description TurnStatus describes a turn to the readers of its thread. It is also the content of events of kinds 24201 and 44201. It omits the output of tool calls. */
         TurnStatus: {
@@ -5811,6 +5843,7 @@ export type TurnProgress = components['schemas']['TurnProgress'];
 export type TurnRenewal = components['schemas']['TurnRenewal'];
 export type TurnRepository = components['schemas']['TurnRepository'];
 export type TurnResult = components['schemas']['TurnResult'];
+export type TurnSources = components['schemas']['TurnSources'];
 export type TurnStatus = components['schemas']['TurnStatus'];
 export type TurnStep = components['schemas']['TurnStep'];
 export type Unread = components['schemas']['Unread'];
@@ -8033,6 +8066,33 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": components["schemas"]["TurnResult"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    NarrowTurn: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                turn: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TurnSources"];
             };
         };
         responses: {

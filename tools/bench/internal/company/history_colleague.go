@@ -210,4 +210,10 @@ func (h *ageRun) migrate(ctx context.Context) {
 // awaitUpgrade waits until the server has built the indexes that the data lacks.
 func (h *ageRun) awaitUpgrade(ctx context.Context) {
 	h.upgrade.Background = h.watchUpgrade(ctx, func() { h.check(h.db.awaitIndexes(ctx)) })
+	// The old company's upgrade takes longer. Its posts must go, so that both ages have the same recent traffic.
+	_, err := h.db.Exec(ctx, `
+DELETE FROM ingest.events e USING ingest.channels ch
+WHERE ch.h = $1 AND e.community_id = ch.community_id AND e.channel_id = ch.id AND e.kind = 9`,
+		h.Channels[corpus.Scratch].ID)
+	h.check(err)
 }

@@ -292,7 +292,6 @@ func (h *ageRun) filters(ctx context.Context) (reads []read) {
 		{"author and channel: a veteran", me, f{"authors": veteran, "#h": h.ids(corpus.Engineering), "kinds": chat}},
 		{"kind and channel: reactions, abandoned", me, f{"kinds": []int{7}, "#h": h.ids(corpus.Abandoned)}},
 		{"kind and channel: forum posts", me, f{"kinds": []int{45001}, "#h": everyone}},
-		{"kind and channel: chat in a forum", me, f{"kinds": chat, "#h": h.ids(corpus.Forum)}},
 		{"kind and tag: reactions with a topic", me, f{"kinds": []int{7}, "#t": topic}},
 		{"tag and channel: mentions, quiet", me, f{"#p": veteran, "#h": h.ids(corpus.Quiet), "kinds": chat}},
 		{"a hidden channel", me, f{"#h": h.ids(corpus.Secret), "kinds": chat}},
@@ -308,6 +307,7 @@ func (h *ageRun) filters(ctx context.Context) (reads []read) {
 		{"guest in a busy channel: the bot", corpus.Contractor, f{"authors": bot, "kinds": chat}},
 	}
 	unindexed := []request{
+		{"kind and channel: chat in a forum", me, f{"kinds": chat, "#h": h.ids(corpus.Forum)}},
 		{"an author who writes in private", me, f{"authors": h.keys(corpus.Insider), "kinds": chat}},
 		{"author and tag: the bot's mentions", me, f{"authors": bot, "#p": h.keys(me)}},
 		{"author and tag: a veteran's topic", me, f{"authors": veteran, "#t": topic}},

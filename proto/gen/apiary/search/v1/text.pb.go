@@ -121,7 +121,10 @@ type SearchTextResponse struct {
 	// next_cursor is empty on the last page.
 	NextCursor string `protobuf:"bytes,2,opt,name=next_cursor,json=nextCursor,proto3" json:"next_cursor,omitempty"`
 	// any_word is true if nothing has all of the query's words, so that the hits have only some of them.
-	AnyWord       bool `protobuf:"varint,3,opt,name=any_word,json=anyWord,proto3" json:"any_word,omitempty"`
+	AnyWord bool `protobuf:"varint,3,opt,name=any_word,json=anyWord,proto3" json:"any_word,omitempty"`
+	// searched_since is set if the search used up its budget, and all hits that it found have been returned. It is
+	// the created_at of the oldest events that were searched. next_cursor continues before them.
+	SearchedSince int64 `protobuf:"varint,4,opt,name=searched_since,json=searchedSince,proto3" json:"searched_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -175,6 +178,13 @@ func (x *SearchTextResponse) GetAnyWord() bool {
 		return x.AnyWord
 	}
 	return false
+}
+
+func (x *SearchTextResponse) GetSearchedSince() int64 {
+	if x != nil {
+		return x.SearchedSince
+	}
+	return 0
 }
 
 // TextHit is a full-text match.
@@ -307,12 +317,13 @@ const file_apiary_search_v1_text_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x18.apiary.common.v1.FilterR\x06filter\x12\x16\n" +
 	"\x06prefix\x18\x04 \x01(\bR\x06prefix\x12\x16\n" +
 	"\x06recent\x18\x05 \x01(\bR\x06recent\x12\x16\n" +
-	"\x06cursor\x18\x06 \x01(\tR\x06cursor\"\x7f\n" +
+	"\x06cursor\x18\x06 \x01(\tR\x06cursor\"\xa6\x01\n" +
 	"\x12SearchTextResponse\x12-\n" +
 	"\x04hits\x18\x01 \x03(\v2\x19.apiary.search.v1.TextHitR\x04hits\x12\x1f\n" +
 	"\vnext_cursor\x18\x02 \x01(\tR\n" +
 	"nextCursor\x12\x19\n" +
-	"\bany_word\x18\x03 \x01(\bR\aanyWord\"i\n" +
+	"\bany_word\x18\x03 \x01(\bR\aanyWord\x12%\n" +
+	"\x0esearched_since\x18\x04 \x01(\x03R\rsearchedSince\"i\n" +
 	"\aTextHit\x12\x14\n" +
 	"\x05event\x18\x01 \x01(\fR\x05event\x12\x12\n" +
 	"\x04edit\x18\x02 \x01(\fR\x04edit\x124\n" +
