@@ -42,7 +42,7 @@ func causeOverload(gw *gatewaytest.Harness) {
 	setQueryWait(gw, func() time.Duration { return time.Second })
 	reader := gw.Login(gatewaytest.OpenHost, "reader")
 	for i := range 6 {
-		reader.Send(fmt.Sprintf(`["REQ","%d",{"search":"honey"}]`, i))
+		reader.Send(fmt.Sprintf(`["REQ","%d",{"kinds":[1]}]`, i))
 		<-time.After(time.Second / 2)
 	}
 	gw.Search.WithLock(func() { gw.Search.QueryWait = nil })

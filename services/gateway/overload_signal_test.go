@@ -87,7 +87,7 @@ func (o *office) repeat(interval time.Duration, step func()) (stop func()) {
 }
 
 func (o *office) readOnce(c *gatewaytest.Client) {
-	c.Send(fmt.Sprintf(`["REQ","%d",{"search":"honey"}]`, o.requests.Add(1)))
+	c.Send(fmt.Sprintf(`["REQ","%d",{"kinds":[1]}]`, o.requests.Add(1)))
 }
 
 // read makes the people send perSecond queries in all, evenly spaced, whether or not they get answers.

@@ -280,7 +280,7 @@ func TestRunQueries_ReportsAnIncompleteResult(t *testing.T) {
 	db.Insert(t, community, events...)
 	req := queryFor(community, principal(), nostr.Filter{Limit: new(10), Tags: []nostr.TagCondition{
 		{Name: 't', Values: []string{"bees"}}, {Name: 'g', Values: []string{"bees"}},
-	}})
+	}}, nostr.Filter{IDs: []nostr.ID{events[1998].ID}}) // the continuation returns this old event
 	c := serve(t, s)
 	for _, req.WantCompleteness = range []bool{false, true} {
 		responses, err := c.Query(t.Context(), req)

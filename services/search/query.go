@@ -151,6 +151,7 @@ func (s *Service) query(
 	if results == nil {
 		return store.Start{}, nil, nil, err
 	}
+	store.DropBefore(results, searchedSince)
 	for i, hits := range rankings {
 		sortAs(results[i], hits)
 	}

@@ -2560,7 +2560,7 @@ metadata:
     helm.sh/hook-output-log-policy: hook-failed
     helm.sh/hook-weight: "1"
 spec:
-  activeDeadlineSeconds: 900
+  activeDeadlineSeconds: 21600
   backoffLimit: 10
   # Another attempt cannot heal an invalid declaration or a conflict with stored data.
   podFailurePolicy:
@@ -2634,7 +2634,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-weight: "0"
 spec:
-  activeDeadlineSeconds: 900
+  activeDeadlineSeconds: 21600
   backoffLimit: 10
   template:
     metadata:

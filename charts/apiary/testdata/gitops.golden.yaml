@@ -1322,7 +1322,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-communities-9e585591
+  name: apiary-communities-a9bae0db
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: communities
@@ -1333,7 +1333,7 @@ metadata:
     app.kubernetes.io/version: dev
     helm.sh/chart: apiary-0.5.0
 spec:
-  activeDeadlineSeconds: 900
+  activeDeadlineSeconds: 21600
   backoffLimit: 10
   # Another attempt cannot heal an invalid declaration or a conflict with stored data.
   podFailurePolicy:
@@ -1392,7 +1392,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-migrate-fe81a942
+  name: apiary-migrate-9883ffb0
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: migrate
@@ -1403,7 +1403,7 @@ metadata:
     app.kubernetes.io/version: dev
     helm.sh/chart: apiary-0.5.0
 spec:
-  activeDeadlineSeconds: 900
+  activeDeadlineSeconds: 21600
   backoffLimit: 10
   template:
     metadata:

@@ -3160,7 +3160,7 @@ metadata:
     helm.sh/hook-weight: "1"
     owner: platform
 spec:
-  activeDeadlineSeconds: 900
+  activeDeadlineSeconds: 21600
   backoffLimit: 10
   # Another attempt cannot heal an invalid declaration or a conflict with stored data.
   podFailurePolicy:
@@ -3263,7 +3263,7 @@ metadata:
     helm.sh/hook-weight: "0"
     owner: platform
 spec:
-  activeDeadlineSeconds: 900
+  activeDeadlineSeconds: 21600
   backoffLimit: 10
   template:
     metadata:

@@ -34,6 +34,14 @@ func (p *Plan) CheckChannels(channels []string) {
 	p.Args[slices.Index(statementOf(p.Shape).params, "subscribed")] = channels
 }
 
+// Reader returns the first key of the reader, or zero for an anonymous one. p must not be from Resume.
+func (p *Plan) Reader() (key nostr.PubKey) {
+	if keys := p.request.args["keys"].([][]byte); len(keys) > 0 {
+		key = nostr.PubKey(keys[0])
+	}
+	return key
+}
+
 // AvoidNewIndexes replaces p with a plan that needs none of schema.Indexes, which an upgrade builds in the
 // background. Call it before Refine.
 func (p *Plan) AvoidNewIndexes() {

@@ -118,7 +118,7 @@ alternatives AS MATERIALIZED (
     ORDER BY d.ord DESC, d.seq DESC
 ), scanned AS MATERIALIZED (
     SELECT * FROM (SELECT * FROM newest LIMIT 50000) AS d
-    WHERE {readable} AND {match}
+    WHERE {sample} AND {readable} AND {match}
         AND EXISTS (SELECT FROM (SELECT * FROM newest LIMIT 1000) AS d WHERE {readable} AND {match} OFFSET 9)
 ), last_scanned AS MATERIALIZED (
     SELECT ord, seq FROM scanned ORDER BY ord, seq LIMIT 1
@@ -242,8 +242,10 @@ const score = `coalesce((
 func renderText(s Shape) string {
 	scope := readerScope
 	readable := "(d.channel_id IS NULL OR d.channel_id IN (SELECT id FROM readable))"
+	sample := "NOT (SELECT is_guest FROM reader)" // it would count the text outside channels that a guest cannot read
 	if s.Channel {
 		scope = channelScope
+		sample = "true"
 		readable = "d.channel_id = ANY (" + scopeIDs + ")"
 	}
 	const (
@@ -264,5 +266,5 @@ func renderText(s Shape) string {
 		index = "d.kind = 0 AND " + index
 	}
 	return scope + strings.NewReplacer("{match}", documentMatches, "{readable}", readable, "{start}", start,
-		"{index}", index, "{query}", query, "{checks}", allowed(checks(s))).Replace(textMatches)
+		"{sample}", sample, "{index}", index, "{query}", query, "{checks}", allowed(checks(s))).Replace(textMatches)
 }

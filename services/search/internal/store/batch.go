@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -68,15 +67,21 @@ type reading struct {
 	observe Observer
 }
 
-func (r *reading) needsWalk() bool {
-	return slices.ContainsFunc(r.plans, func(p plan.Plan) bool { return p.NeedsWalk() })
+// walks returns the number of plans that need to walk.
+func (r *reading) walks() (n int64) {
+	for i := range r.plans {
+		if r.plans[i].NeedsWalk() {
+			n++
+		}
+	}
+	return n
 }
 
 // runBatch runs the plans of r, and returns the head in their snapshot. Nearly all plans take one round trip.
 // The others walk, and take a slot for slow work if a short walk is not enough.
 func (s *Store) runBatch(ctx context.Context, r reading) (h head, err error) {
-	if !r.needsWalk() {
-		if h, err = s.runAtOnce(ctx, r); err != nil || !r.needsWalk() {
+	if r.walks() == 0 {
+		if h, err = s.runAtOnce(ctx, r); err != nil || r.walks() == 0 {
 			return h, err
 		}
 	}
@@ -89,7 +94,7 @@ func (s *Store) runBatch(ctx context.Context, r reading) (h head, err error) {
 	if err := walk(min(plan.QuickBudget, s.Budget)); err != nil || h.since == plan.Complete {
 		return h, err
 	}
-	err = s.asSlowWork(ctx, func() error { return walk(s.Budget) })
+	err = s.asSlowWork(ctx, r.plans[0].Reader(), func() error { return walk(s.Budget) })
 	return h, err
 }
 
@@ -129,6 +134,8 @@ func (s Snapshot) walk(ctx context.Context, r reading, budget int64) (h head, er
 	if err := s.conn.SendBatch(ctx, b).Close(); err != nil {
 		return h, err
 	}
+	// The filters share the budget, but each can take a short walk.
+	budget = max(budget/max(r.walks(), 1), min(budget, plan.QuickBudget))
 	for i := range r.plans {
 		p := &r.plans[i]
 		if !p.NeedsWalk() {

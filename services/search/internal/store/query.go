@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -140,7 +141,16 @@ func query(ctx context.Context, run func(context.Context, reading) (head, error)
 	case h.since == plan.Nowhere:
 		return Start{}, nil, Incomplete(h.since)
 	}
+	DropBefore(results, h.since)
 	return h.Start, results, Incomplete(h.since)
+}
+
+// DropBefore removes the events that a client gets when it continues an incomplete result. since is the
+// argument of [Incomplete].
+func DropBefore(results [][]Event, since int64) {
+	for i := range results {
+		results[i] = slices.DeleteFunc(results[i], func(e Event) bool { return e.CreatedAt < since })
+	}
 }
 
 // scanEvents reads the rows of a plan from plan.Rows. If the plan overran, it returns no events.

@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
@@ -60,10 +61,14 @@ func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration, meter m
 	}
 	bulk := limit.NewShares(meter, "search.connections", limit.FairQueue(bulkConns))
 	bulk.ObserveWait = querymux.NoteWait
+	slowConns := int64(max(bulkConns/slowShare, 1))
 	return &Store{
 		Budget: plan.FullBudget, pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout, bulk: bulk,
 		hasIndexes: new(atomic.Bool),
-		slow:       limit.NewShares(meter, "search.slow-reads", limit.FairQueue(max(bulkConns/slowShare, 1))),
+		slow: limit.NewShares(meter, "search.slow-reads", limit.Capped(
+			limit.Cap{Per: limit.PerPerson, Max: max(slowConns/2, 1)},
+			limit.Cap{Per: limit.Total, Max: slowConns},
+		)),
 	}
 }
 
@@ -93,20 +98,20 @@ var errAcquireTimeout = errors.New("timed out waiting for a database connection"
 
 // readBulk is like read but does not use the reserved connections.
 func (s *Store) readBulk(ctx context.Context, fn func(context.Context, *pgx.Conn) error) error {
-	return s.withSlot(ctx, s.bulk, func() error { return s.read(ctx, fn) })
+	return s.withSlot(ctx, s.bulk, nostr.PubKey{}, func() error { return s.read(ctx, fn) })
 }
 
 // asSlowWork calls fn, which may keep one connection busy for a second, within the share of such work. Waiting
 // for that share is no sign of overload, because other reads do not wait with it.
-func (s *Store) asSlowWork(ctx context.Context, fn func() error) error {
-	return s.withSlot(ctx, s.slow, fn)
+func (s *Store) asSlowWork(ctx context.Context, reader nostr.PubKey, fn func() error) error {
+	return s.withSlot(ctx, s.slow, reader, fn)
 }
 
-func (s *Store) withSlot(ctx context.Context, slots *limit.Shares, fn func() error) error {
+func (s *Store) withSlot(ctx context.Context, slots *limit.Shares, reader nostr.PubKey, fn func() error) error {
 	acquireCtx, cancel := context.WithTimeoutCause(ctx, s.acquireTimeout, errAcquireTimeout)
 	defer cancel()
 	community, _ := tenant.From(ctx)
-	slot, err := slots.Acquire(acquireCtx, limit.QuotaOwner{Community: community}, 1)
+	slot, err := slots.Acquire(acquireCtx, limit.QuotaOwner{Community: community, Person: reader}, 1)
 	if err != nil {
 		return toFault(ctx, fmt.Errorf("acquire query slot: %w", err))
 	}

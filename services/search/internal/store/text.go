@@ -57,7 +57,7 @@ func (s *Store) Hits(ctx context.Context, p plan.Plan, observe Observer) (found 
 		})
 		return len(found.Hits), err
 	}
-	err = s.asSlowWork(ctx, func() error { return s.run(ctx, []plan.Plan{p}, collect, observe) })
+	err = s.asSlowWork(ctx, p.Reader(), func() error { return s.run(ctx, []plan.Plan{p}, collect, observe) })
 	return found, err
 }
 

@@ -26,7 +26,7 @@ const (
 	messagesPath = "/anthropic/v1/messages"
 	responsePath = "/openai/responses"
 	chatPath     = "/openai/chat/completions"
-	googlePath   = "/google/v1beta/models/m:streamGenerateContent"
+	googlePath   = "/google/v1beta/models/gemini-m:streamGenerateContent"
 )
 
 type tokens = activity.Tokens
