@@ -103,6 +103,8 @@ func configureGemini(l *launch) {
 		"security": object{"auth": object{"selectedType": auth}},
 		"privacy":  object{"usageStatisticsEnabled": false},
 		"tools":    tools,
+		// The cleanup at each start can take the thread's session for an abandoned one, and delete it.
+		"general": object{"sessionRetention": object{"enabled": false}},
 		"context": object{
 			"fileName":           []string{"GEMINI.md", "AGENTS.md", "CLAUDE.md"},
 			"includeDirectories": []string{l.path(helper.WorkDir)}, // for attachments and the outbox
