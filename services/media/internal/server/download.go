@@ -15,7 +15,8 @@ import (
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
 
-// download serves a blob or its thumbnail (BUD-01).
+// download serves a blob or its thumbnail (BUD-01). An extension does not select a format, so
+// HASH.thumb.webp is the same JPEG as HASH.thumb.jpg.
 func (s *server) download(w http.ResponseWriter, r *http.Request) error {
 	hash, ext, err := blossom.ParseName(r.PathValue("blob"))
 	if err != nil {
@@ -31,7 +32,7 @@ func (s *server) download(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("Cache-Control", "private, no-cache")
 	}
 	switch {
-	case ext != blossom.ThumbnailExt:
+	case !strings.HasPrefix(ext, "thumb."):
 		return s.serveObject(w, r, b.ObjectKey, b.Type, hash.String())
 	case b.Blurhash == "":
 		return catalog.ErrNotFound

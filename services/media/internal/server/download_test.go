@@ -34,6 +34,28 @@ func TestDownload_SupportsRangesAndETags(t *testing.T) {
 	})
 }
 
+func TestDownload_ServesTheThumbnailUnderAnyExtension(t *testing.T) {
+	f := newFixture(t)
+	photo := pngImage(1)
+	alice := f.user(closedHost, "alice")
+	alice.put(photo).is(200)
+	alice.put("text").is(200)
+	want := alice.thumbnail(photo).is(200).body
+	require.NotEqual(t, photo, want)
+	for _, pattern := range []string{"GET /%s.thumb.webp", "GET /media/%s.thumb.webp", "GET /media/%s.thumb.png"} {
+		get := func(u user, data string) response {
+			return u.do(u.request(fmt.Sprintf(pattern, hashOf(data)), blossom.Get, hashOf(data), nil))
+		}
+		got := get(alice, photo).is(200)
+		require.Equal(t, want, got.body, pattern)
+		require.Equal(t, "image/jpeg", got.header.Get("Content-Type"), pattern)
+		get(alice, "text").is(404)
+		get(f.user(closedHost, ""), photo).is(401)
+		get(f.user(closedHost, "mallory"), photo).is(403)
+		get(f.user(openHost, "alice"), photo).is(404)
+	}
+}
+
 func TestDownload_NeverInlinesActiveContent(t *testing.T) {
 	alice := newFixture(t).user(openHost, "alice")
 	for data, want := range map[string]string{

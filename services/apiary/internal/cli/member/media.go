@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -113,7 +114,8 @@ func (c *downloadCmd) Run(ctx context.Context, env command.Env) error {
 		return err
 	}
 	name := path.Base(c.Blob)
-	if c.Thumbnail {
+	// The SDK checks every other name against the hash, which a thumbnail does not match.
+	if c.Thumbnail || strings.HasPrefix(name, hash.String()+".thumb.") {
 		name = hash.String() + "." + blossom.ThumbnailExt
 	}
 	if c.Output == "-" {

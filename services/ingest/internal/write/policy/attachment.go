@@ -166,7 +166,7 @@ func (a *Attachment) check(event EventKey, st *State) error {
 		case !blob.Readable, link.Host != "" && !st.resolvesTo(link.Host, event.Community):
 			return notLocal(name)
 		case name == "thumb":
-			if link.Hash != file || link.ext != blossom.ThumbnailExt || !blob.HasThumbnail {
+			if link.Hash != file || !strings.HasPrefix(link.ext, "thumb.") || !blob.HasThumbnail {
 				return errors.New("thumb must be the thumbnail of the attached file")
 			}
 		case name == "image" && !slices.Contains(posterTypes, blob.Type):

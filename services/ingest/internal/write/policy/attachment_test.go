@@ -30,6 +30,8 @@ func TestAuthorizeAttachments(t *testing.T) {
 		{"/media/VIDEO.mp4", "/relay/media/VIDEO.mp4", ""},
 		{"alt text", "image /media/POSTER.png,ox unknown,filename a b.mp4", ""},
 		{valid, "url /POSTER.png,m image/png,x POSTER,size 5,thumb /POSTER.thumb.jpg", ""},
+		{valid, "url /POSTER.png,m image/png,x POSTER,size 5,thumb /POSTER.thumb.webp", ""},
+		{valid, "url /POSTER.png,m image/png,x POSTER,size 5,thumb /POSTER.webp", "thumb must be"},
 		{"ours.test", "theirs.test", "url must refer"},
 		{"ours.test", "ours.test@evil.test", "url must refer"},
 		{"https://ours.test", "//evil.test", "url must refer"},
