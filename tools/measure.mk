@@ -132,7 +132,7 @@ loadgen/%: FORCE
 loadgen/smoke: $(LOADGEN) #: The default: every type of simulated client for under a minute
 	@$(call run_scenario,local-smoke,local-smoke) --replicas gateway=2
 
-loadgen/online: $(LOADGEN) #: 10,000 people online, who must get messages within 250 ms at p99
+loadgen/online: $(LOADGEN) #: How many people can be online: rises in steps, and reports the last step that held
 	@$(call run_scenario,online,online) --replicas gateway=2
 
 loadgen/soak: $(LOADGEN) #: A mixed load for 30 minutes, with plots of the resource usage

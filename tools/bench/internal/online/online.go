@@ -129,7 +129,9 @@ func (o options) parseCompany() (*scenario.Scenario, error) {
 	if err != nil {
 		return nil, err
 	}
-	settings := []string{fmt.Sprint("population.humans=", o.people), "ramp=[{users=1, hold_secs=1}]"}
+	settings := []string{
+		fmt.Sprint("population.humans=", o.people), "ramp=[{users=1, hold_secs=1}]", "abort.find_capacity=false",
+	}
 	if o.history == "" {
 		settings = append(settings, `target.community_host_template="{run}-{i}.localhost"`)
 	} else { // the run ID gives the people the old company's keys and channels

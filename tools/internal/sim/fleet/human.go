@@ -104,7 +104,7 @@ func (h *human) startActivity(ctx context.Context) {
 		})
 	}
 	h.whileOnline(ctx, "typing", rates.Typing, func(due time.Time, random *rand.Rand) error {
-		return h.publish(ctx, "typing", due, sdk.Typing(sdk.NewMessage(h.pickChannel(random), "")))
+		return h.publish(ctx, opTyping, due, sdk.Typing(sdk.NewMessage(h.pickChannel(random), "")))
 	})
 	h.startReading(ctx)
 	h.poisson(ctx, "message", rates.Messages, func(due time.Time, random *rand.Rand) error {

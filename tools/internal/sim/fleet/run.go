@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime/debug"
 	"strings"
 	"sync"
@@ -23,6 +24,8 @@ import (
 
 // OpDeliver measures the time from sending a message to its arrival, per subscriber.
 const OpDeliver = "deliver"
+
+const opTyping = "typing"
 
 // SampleInterval is the resolution of a report's timeline.
 const SampleInterval = 5 * time.Second
@@ -75,7 +78,7 @@ type Fleet struct {
 func Run(ctx context.Context, s *scenario.Scenario, opts Options) *report.Report {
 	r := Start(ctx, s, opts)
 	for i := range s.Ramp {
-		if r.Step(ctx, i).AbortReason != "" {
+		if step := r.Step(ctx, i); step.AbortReason != "" || step.Overload != "" {
 			break
 		}
 	}
@@ -116,7 +119,7 @@ func (r *Fleet) Stop() *report.Report {
 	r.stop(errAbandoned)
 	result.Shutdown = r.shutdown(r.killed, r.kill)
 	r.background.Wait()
-	if r.Abort.TolerateOverload && result.Err() == nil {
+	if r.fatalLimits().TolerateOverload && result.Err() == nil {
 		result.Shutdown.AbortReason = neverSucceeded(result.Total())
 	}
 	result.Warnings = append(result.Warnings, r.warnings(result.Steps)...)
@@ -163,7 +166,9 @@ func (r *Fleet) Step(ctx context.Context, index int) report.Step {
 		due = due.Add(scenario.Seconds(1 / r.Population.ConnectRate).Duration())
 	}
 	if r.Population.Preloaded { // the hold measures a steady state, in which everybody is online
-		if err := r.Settle(ctx, recoveryTimeout); err != nil {
+		if err := r.Settle(ctx, recoveryTimeout); err != nil && r.Abort.FindCapacity {
+			step.Overload = err.Error()
+		} else if err != nil {
 			step.AbortReason = err.Error()
 		}
 		due = time.Now()
@@ -179,8 +184,12 @@ func (r *Fleet) Step(ctx context.Context, index int) report.Step {
 		step.AbortReason = "interrupted"
 	}
 	step = r.finish(step)
-	if p99 := step.Ops[OpDeliver].P99; plan.MaxDeliveryP99 > 0 && p99 > plan.MaxDeliveryP99 {
-		step.AbortReason = cmp.Or(step.AbortReason, fmt.Sprintf("deliver p99 is %.0f ms, above the step's maximum", p99))
+	if !r.Abort.FindCapacity {
+		step.AbortReason = cmp.Or(step.AbortReason, slowDelivery(step, plan))
+	} else if plan.MaxDeliveryP99 > 0 {
+		step.Measured = true
+		// The generator's lag comes first, because it makes the latencies meaningless.
+		step.Overload = cmp.Or(step.Overload, exceeded(step, r.Abort), slowDelivery(step, plan), refusedTyping(step))
 	}
 	r.result.Steps = append(r.result.Steps, step)
 	return step
@@ -208,7 +217,7 @@ func (r *Fleet) shutdown(ctx context.Context, kill context.CancelCauseFunc) repo
 		kill(errUnfinished)
 	})
 	r.work.Wait()
-	if !grace.Stop() && !r.Abort.TolerateOverload {
+	if !grace.Stop() && !r.fatalLimits().TolerateOverload {
 		step.AbortReason = fmt.Sprintf("clients were still busy after %s and were canceled", gracePeriod)
 	}
 	r.AwaitDeliveries(ctx)
@@ -235,8 +244,35 @@ func (r *Fleet) finish(step report.Step) report.Step {
 	if err := r.Crash(); err != nil {
 		step.AbortReason = err.Error()
 	}
-	step.AbortReason = cmp.Or(step.AbortReason, exceeded(step, r.Abort))
+	step.AbortReason = cmp.Or(step.AbortReason, exceeded(step, r.fatalLimits()))
 	return step
+}
+
+// fatalLimits returns the limits that fail the run. A search for the capacity is meant to overload
+// the machine, which the generator may share with the relay.
+func (r *Fleet) fatalLimits() scenario.Abort {
+	limits := r.Abort
+	if limits.FindCapacity {
+		limits.TolerateOverload = true
+		limits.MaxLag = math.Inf(1)
+	}
+	return limits
+}
+
+// slowDelivery describes a step's deliveries if they exceed the maximum of its plan.
+func slowDelivery(step report.Step, plan scenario.Step) string {
+	if p99 := step.Ops[OpDeliver].P99; plan.MaxDeliveryP99 > 0 && p99 > plan.MaxDeliveryP99 {
+		return fmt.Sprintf("deliver p99 is %.0f ms, above the step's maximum", p99)
+	}
+	return ""
+}
+
+// refusedTyping describes a step's typing indicators if the relay refused most of them.
+func refusedTyping(step report.Step) string {
+	if op := step.Ops[opTyping]; 2*op.Throttled > op.Count {
+		return fmt.Sprintf("%d of %d typing indicators were refused", op.Throttled, op.Count)
+	}
+	return ""
 }
 
 // exceeded describes the limits that step exceeds, if any.

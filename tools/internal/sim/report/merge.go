@@ -74,6 +74,8 @@ func (s *Step) add(other Step) {
 	s.Unverified += other.Unverified
 	s.End = max(s.End, other.End)
 	s.AbortReason = cmp.Or(s.AbortReason, other.AbortReason)
+	s.Measured = s.Measured || other.Measured
+	s.Overload = cmp.Or(s.Overload, other.Overload)
 }
 
 func (o Ops) add(other Ops) {

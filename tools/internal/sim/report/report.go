@@ -2,6 +2,7 @@
 package report
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -48,6 +49,10 @@ type Step struct {
 	// Failures counts errors by operation and message.
 	Failures    map[string]int64 `json:"failures"`
 	AbortReason string           `json:"abort_reason,omitempty"`
+	// Measured marks a step that counts in a search for the capacity.
+	Measured bool `json:"measured,omitempty"`
+	// Overload says why that search stopped at this step. Unlike AbortReason, it does not fail the run.
+	Overload string `json:"overload,omitempty"`
 }
 
 // Deliveries counts the messages that did not reach a subscriber in time and exactly once.
@@ -177,6 +182,28 @@ func (r *Report) Err() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// Capacity describes the last measured step that held, and why the next did not. It returns "" if the
+// run did not search for the capacity.
+func (r *Report) Capacity() string {
+	if !slices.ContainsFunc(r.Steps, func(s Step) bool { return s.Measured || s.Overload != "" }) {
+		return ""
+	}
+	// A loss is often detected only at the shutdown, so any step may have caused it.
+	if r.Total().Lost > 0 {
+		return "unknown, because deliveries were lost"
+	}
+	held := "no step held"
+	for i, s := range r.Steps {
+		if reason := cmp.Or(s.AbortReason, s.Overload); reason != "" {
+			return fmt.Sprintf("%s; step %d (%d clients) did not hold: %s", held, i+1, s.Clients, reason)
+		}
+		if s.Measured {
+			held = fmt.Sprintf("%d clients held in step %d", s.Clients, i+1)
+		}
+	}
+	return held + "; add steps to find the limit"
 }
 
 // Read loads a JSON report.

@@ -137,6 +137,9 @@ func (r *Report) WriteText(w io.Writer) error {
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(w, "warning:", warning)
 	}
+	if capacity := r.Capacity(); capacity != "" {
+		fmt.Fprintln(w, "capacity:", capacity)
+	}
 	total := r.Total()
 	for name, op := range total.Ops {
 		op.Histogram = nil

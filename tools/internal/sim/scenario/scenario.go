@@ -165,6 +165,9 @@ type Abort struct {
 	MaxErrorRate     float64 `toml:"max_error_rate" max:"1"`
 	DeliveryTimeout  Seconds `toml:"delivery_timeout_secs" min:"1"`
 	TolerateOverload bool    `toml:"tolerate_overload"`
+	// FindCapacity makes overload stop the ramp instead of failing the run. Only the steps with a
+	// MaxDeliveryP99 are measured, so that the other steps can connect the clients.
+	FindCapacity bool `toml:"find_capacity"`
 }
 
 func defaults() *Scenario {
