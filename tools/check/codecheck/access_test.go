@@ -30,6 +30,7 @@ var sanctionTableUsers = map[string][]string{
 	"imposes, lifts or prunes a sanction": {
 		"services/ingest/internal/admin/moderation.sqlBanPubKey",
 		"services/ingest/internal/admin/moderation.sqlUnbanPubKey",
+		"services/ingest/internal/admin/moderation.sqlResumeExpiry",
 		"services/ingest/internal/admin/moderation.sqlExpiredBans",
 		"services/ingest/internal/admin/moderation.sqlDeleteExpiredBans",
 		"services/ingest/internal/admin/moderation.sqlTimeOut",
@@ -49,7 +50,9 @@ var sanctionTableUsers = map[string][]string{
 	},
 	"records or carries out a vanish request": {
 		"services/ingest/internal/write/events.sqlInsertVanished",
-		"services/ingest/internal/write/events.sqlUnfinishedVanished",
+		"services/ingest/internal/write/events.sqlUnsweptVanished",
+		"services/ingest/internal/write/events.sqlAdvanceVanished",
+		"services/ingest/internal/write/events.sqlIsVanishing",
 	},
 	"lists sanctions for moderators": {
 		"services/ingest/internal/admin/offboarding.sqlAdmitted",

@@ -124,7 +124,8 @@ func (l *Log) verify(ctx context.Context, cutoff clock.Time, pace func(context.C
 				}
 			}
 		}
-		if next = page.Next; next != nil {
+		next = page.Next
+		if next != nil {
 			pace(ctx, start)
 		}
 	}

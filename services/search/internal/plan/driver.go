@@ -59,7 +59,8 @@ func (q *request) restrict(since int64, mayOverrun bool) {
 	q.args.addRange("", since, q.until)
 	q.args["budget"] = int64(math.MaxInt64)
 	q.args["guestbudget"] = int64(math.MaxInt64)
-	if limit := q.args["limit"].(int64); mayOverrun {
+	if mayOverrun {
+		limit := q.args["limit"].(int64)
 		q.args["budget"] = fixedEntries + entriesPerRow*limit
 		q.args["guestbudget"] = guestEntries + limit
 	}

@@ -268,7 +268,8 @@ func (h *ageRun) measureRead(ctx context.Context, op read) outcome {
 			o.MaxBuffers = max(o.MaxBuffers, buffers)
 		})
 		o.Results = got.size()
-		if o.err = err; err == nil && len(calls) == 0 {
+		o.err = err
+		if err == nil && len(calls) == 0 {
 			o.err = op.check(got)
 		}
 		if o.err != nil {

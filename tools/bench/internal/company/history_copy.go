@@ -54,7 +54,8 @@ func copyPostgres(ctx context.Context, data, dir string) error {
 // keepOnlyOld gives the old company the name of the database that a cluster uses.
 func (p *postgres) keepOnlyOld(ctx context.Context, data string) error {
 	var finished bool
-	if err := p.admin.QueryRow(ctx, `SELECT finished FROM ages WHERE name = 'old'`).Scan(&finished); !finished {
+	err := p.admin.QueryRow(ctx, `SELECT finished FROM ages WHERE name = 'old'`).Scan(&finished)
+	if !finished {
 		return errors.Join(err, fmt.Errorf("the old company is incomplete; run bench history -load -data %s", data))
 	}
 	old, err := p.connect(ctx, "old")

@@ -120,7 +120,8 @@ func (m *scriptedModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		lifecycle.Sleep(r.Context(), chosen.delay)
 		return chosen
 	}
-	switch path := r.URL.Path; {
+	path := r.URL.Path
+	switch {
 	case m.isOverloaded.Load():
 		http.Error(w, `{"error": {"code": 429, "type": "rate_limit_error", "message": "Slow down."}}`,
 			http.StatusTooManyRequests)
