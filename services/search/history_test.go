@@ -115,10 +115,10 @@ func drawOldFilter(t *rapid.T) *nostr.Filter {
 
 // sinceOf returns the time in an error from store.Incomplete.
 func sinceOf(t require.TestingT, err error) (since int64) {
-	require.True(t, store.IsIncomplete(err), err)
+	require.True(t, store.IsIncomplete(err), "%v", err)
 	_, text, _ := strings.Cut(err.Error(), "only events since ")
 	_, scanErr := fmt.Sscan(text, &since)
-	require.NoError(t, scanErr, err)
+	require.NoError(t, scanErr, err.Error())
 	return since
 }
 
@@ -345,5 +345,5 @@ func TestReadPage_StopsAtItsBudget(t *testing.T) {
 	require.True(t, page.GetHasOlder())
 	rows.Before = events[0].ID[:]
 	_, err = s.ReadPage(t.Context(), req)
-	require.True(t, store.IsIncomplete(err), err)
+	require.True(t, store.IsIncomplete(err), "%v", err)
 }

@@ -52,9 +52,8 @@ func TestServiceKeys_StayRetiredAfterARollback(t *testing.T) {
 			continue
 		}
 		err := c.tryReplica(t, index, d.Name+"-2")
-		if assert.ErrorIs(t, err, boot.ErrConfig, d.Name) {
-			assert.ErrorContains(t, err, "retired", d.Name)
-		}
+		require.ErrorIs(t, err, boot.ErrConfig, d.Name)
+		require.ErrorContains(t, err, "retired", d.Name)
 	}
 
 	gateway := c.find(t, "gateway-1")
@@ -92,6 +91,6 @@ func TestServiceKeys_AreRetiredInFanout(t *testing.T) {
 		if err == nil {
 			_, err = stream.Recv()
 		}
-		assert.ErrorContains(collect, err, "the caller's key is retired")
+		require.ErrorContains(collect, err, "the caller's key is retired")
 	}, waitTimeout, 10*time.Millisecond)
 }

@@ -27,7 +27,7 @@ var (
 // PageKinds returns the kinds in a page of a thread, or else of a channel.
 func PageKinds(thread bool) (kinds []nostr.Kind) {
 	for _, kind := range rowKinds {
-		kinds = append(kinds, nostr.Kind(kind)) //nolint:gosec // constants
+		kinds = append(kinds, nostr.Kind(kind))
 	}
 	if thread {
 		return kinds

@@ -19,7 +19,7 @@ func withOperatorKeys(ctx context.Context, database config.Secret, do func(*pgx.
 	if err != nil {
 		return fmt.Errorf("check the operator key: %w", err)
 	}
-	defer conn.Close(ctx)
+	defer conn.Close(ctx) //nolint:errcheck // all work is already committed
 	states, err := keystate.Operator.Read(ctx, conn)
 	if err != nil {
 		return err

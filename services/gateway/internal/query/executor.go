@@ -116,7 +116,7 @@ func New(cfg Config, deps Deps) *Executor {
 	))
 	e := &Executor{
 		cfg: cfg, Deps: deps, slots: slots, searches: searches,
-		polls:    pollQueue{next: map[tenant.ID]*pollBatch{}, polling: map[limit.QuotaOwner]bool{}},
+		polls: pollQueue{next: map[tenant.ID]*pollBatch{}, polling: map[limit.QuotaOwner]bool{}},
 	}
 	slots.ObserveWait = e.observeSlotWait
 	return e

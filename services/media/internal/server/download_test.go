@@ -41,7 +41,7 @@ func TestDownload_ServesTheThumbnailUnderAnyExtension(t *testing.T) {
 	alice.put(photo).is(200)
 	alice.put("text").is(200)
 	want := alice.thumbnail(photo).is(200).body
-	require.NotEqual(t, photo, want)
+	require.NotEqual(t, want, photo)
 	for _, pattern := range []string{"GET /%s.thumb.webp", "GET /media/%s.thumb.webp", "GET /media/%s.thumb.png"} {
 		get := func(u user, data string) response {
 			return u.do(u.request(fmt.Sprintf(pattern, hashOf(data)), blossom.Get, hashOf(data), nil))

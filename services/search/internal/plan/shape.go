@@ -107,7 +107,7 @@ type Shape struct {
 
 // String returns a name for tests and logs, such as "tag.many+tags+audience/rows".
 func (s Shape) String() string {
-	name := s.Driver.String()
+	parts := []string{s.Driver.String()}
 	for _, part := range []struct {
 		applies bool
 		suffix  string
@@ -125,10 +125,10 @@ func (s Shape) String() string {
 		{s.TopLevel, ".top"},
 	} {
 		if part.applies {
-			name += part.suffix
+			parts = append(parts, part.suffix)
 		}
 	}
-	return name + [...]string{"/rows", "/count", "/ids", "/authors", "/keys", "/hits"}[s.out]
+	return strings.Join(parts, "") + [...]string{"/rows", "/count", "/ids", "/authors", "/keys", "/hits"}[s.out]
 }
 
 // statement is SQL with $n placeholders and the parameter name for each.

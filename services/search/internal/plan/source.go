@@ -107,7 +107,8 @@ var sources = map[Shape]source{
 	{Driver: DriverChannel, ByAuthor: true}: fromEvents(readableChannels+` CROSS JOIN `+eachAuthor,
 		rangeOf("events", channelAndAuthor), isAuthor+` AND `+kindMatches),
 
-	{Driver: DriverAuthors}:               fromEvents(eachAuthor, rangeOf("events", ofAuthor), isAuthor+` AND `+kindMatches),
+	{Driver: DriverAuthors}: fromEvents(eachAuthor, rangeOf("events", ofAuthor), isAuthor+` AND `+kindMatches),
+
 	{Driver: DriverAuthors, ByKind: true}: fromEvents(eachAuthor+eachKind, rangeOf("events", authorAndKind), isAuthor),
 
 	{Driver: DriverKinds}: fromEvents(`unnest(@kinds::int[]) AS wanted (kind)`, rangeOf("events", ofKind), authorMatches),

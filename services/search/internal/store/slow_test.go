@@ -26,7 +26,7 @@ func TestHits_LeaveConnectionsForOtherReads(t *testing.T) {
 	require.NoError(t, err)
 	var searches sync.WaitGroup
 	defer searches.Wait()
-	defer tx.Rollback(context.WithoutCancel(t.Context())) //nolint:errcheck // only releases the lock
+	defer tx.Rollback(context.WithoutCancel(t.Context()))
 	_, err = tx.Exec(t.Context(), `LOCK search.documents`)
 	require.NoError(t, err)
 	for range s.pool.Config().MaxConns {

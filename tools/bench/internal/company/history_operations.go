@@ -31,10 +31,10 @@ func (h *ageRun) ids(channels ...int) (ids []string) {
 	return ids
 }
 
-// joined returns the IDs of a user's channels and conversations.
-func (h *ageRun) joined(user int) (ids []string) {
+// joined returns the IDs of my channels and conversations.
+func (h *ageRun) joined() (ids []string) {
 	for _, ch := range h.Channels {
-		if ch.Has(user) {
+		if ch.Has(me) {
 			ids = append(ids, ch.ID)
 		}
 	}
@@ -88,7 +88,7 @@ func (h *ageRun) webReads(ctx context.Context) []read {
 	})[0]
 	edits := []nostr.Kind{nostr.KindMessageEdit}
 	return []read{
-		counted("Web: start the app", len(h.joined(me)), func(ctx context.Context) (int, error) {
+		counted("Web: start the app", len(h.joined()), func(ctx context.Context) (int, error) {
 			app := h.relay.client(me)
 			app.Measure = c.Measure
 			defer app.Close()
@@ -156,7 +156,7 @@ func (h *ageRun) unread(ctx context.Context, name string, user, least int) read 
 		}
 		size := len(summary.Following) + len(summary.Unanswered)
 		for _, unread := range slices.Concat(summary.Channels, summary.Threads) {
-			if ch := h.reference.channels[unread.Channel]; ch == nil || !ch.Has(user) {
+			if ch := h.channels[unread.Channel]; ch == nil || !ch.Has(user) {
 				return 0, fmt.Errorf("the user is not in the listed channel %s", unread.Channel)
 			}
 			size += unread.Count
@@ -175,7 +175,7 @@ func (h *ageRun) buzzReads(ctx context.Context) []read {
 	}
 	thread := sim.Filter{"kinds": posts, "#h": h.ids(corpus.Everyone), "limit": 50, "include_aux": true}
 	var lastMessages, mentioned []sim.Filter
-	for _, id := range h.joined(me) {
+	for _, id := range h.joined() {
 		lastMessages = append(lastMessages, sim.Filter{"kinds": posts, "#h": []string{id}, "limit": 1})
 		mentioned = append(mentioned, sim.Filter{
 			"kinds": posts, "#h": []string{id}, "#p": h.keys(me), "limit": 50,
@@ -194,13 +194,13 @@ func (h *ageRun) buzzReads(ctx context.Context) []read {
 		h.query(ctx, "Buzz: last message of each channel", me, lastMessages...),
 		h.query(ctx, "Buzz: new mentions in each channel", me, mentioned...),
 		h.query(ctx, "Buzz: channel list", me, sim.Filter{"kinds": []int{39002}, "#p": h.keys(me), "limit": 500},
-			sim.Filter{"kinds": []int{39000}, "#d": h.joined(me), "limit": 500},
+			sim.Filter{"kinds": []int{39000}, "#d": h.joined(), "limit": 500},
 			sim.Filter{"kinds": []int{30622}, "#p": h.keys(me), "limit": 1}),
 		h.query(ctx, "Buzz: inbox", me,
 			sim.Filter{"kinds": mentioning, "#p": h.keys(me), "limit": 50},
 			sim.Filter{"kinds": []int{46010, 46011, 46012}, "#p": h.keys(me), "limit": 20}),
 		h.query(ctx, "Buzz: messages of the last hours", me,
-			sim.Filter{"kinds": posts, "#h": h.joined(me), "since": h.End - 3*60*60, "limit": 500}),
+			sim.Filter{"kinds": posts, "#h": h.joined(), "since": h.End - 3*60*60, "limit": 500}),
 		h.req(ctx, "Buzz: a veteran's agents and settings", corpus.Veteran,
 			sim.Filter{"kinds": []int{30175, 30176, 30177, 5}, "authors": h.keys(corpus.Veteran), "limit": 500},
 			sim.Filter{"kinds": []int{30078}, "authors": h.keys(corpus.Veteran), "#t": []string{"read-state"}, "limit": 500},
@@ -260,7 +260,7 @@ func (h *ageRun) sdkReads(ctx context.Context) []read {
 			var count api.Count
 			filters := []sim.Filter{{"kinds": []int{9}, "authors": h.keys(corpus.Lurker)}}
 			err := h.as(ctx, me).Call(ctx, http.MethodPost, api.CountEvents.Path(), filters, &count)
-			return int(count.Count), err //nolint:gosec // a small number
+			return int(count.Count), err
 		}),
 	}
 }

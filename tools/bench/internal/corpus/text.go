@@ -77,7 +77,7 @@ func newWriter(random *rand.Rand) writer {
 }
 
 func (w writer) word() string {
-	rank := int(w.ranks.Uint64()) //nolint:gosec // below vocabularySize
+	rank := int(w.ranks.Uint64())
 	if rank < len(commonWords) {
 		return commonWords[rank]
 	}

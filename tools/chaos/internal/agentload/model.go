@@ -115,9 +115,10 @@ func (m *scriptedModel) next(request string) move {
 func (m *scriptedModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body) // the program reports a broken response
 	request := r.URL.Path + " " + string(body)
+	ctx := r.Context()
 	next := func() move {
 		chosen := m.next(request)
-		lifecycle.Sleep(r.Context(), chosen.delay)
+		lifecycle.Sleep(ctx, chosen.delay)
 		return chosen
 	}
 	path := r.URL.Path
