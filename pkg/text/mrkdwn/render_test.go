@@ -29,7 +29,8 @@ import (
 const renderScript = `
 import { json } from "node:stream/consumers";
 import { toHtml } from "./src/ui/markup.ts";
-console.log(JSON.stringify((await json(process.stdin)).XX	toHtml(text, [], "markdown", Infinity).html)));`
+console.log(JSON.stringify((await json(process.stdin)).map((text) =>
+	toHtml(text, [], "markdown", Infinity).html)));`
 
 // renderInWebApp returns the HTML that the web app shows for each text, once its worker has parsed the costly ones.
 func renderInWebApp(t *testing.T, texts []string) (pages []string) {
