@@ -39,7 +39,7 @@ func copyPostgres(ctx context.Context, data, dir string) error {
 	if err != nil {
 		return err
 	}
-	defer lock.Close() //nolint:errcheck // nothing was written
+	defer lock.Close()                              //nolint:errcheck // nothing was written
 	if err := os.MkdirAll(dir, 0o711); err != nil { //nolint:gosec // Postgres can run as another user
 		return err
 	}
