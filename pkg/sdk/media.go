@@ -8,6 +8,7 @@ import (
 	"hash"
 	"io"
 	"iter"
+	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 )
@@ -56,7 +57,7 @@ func (c *Client) Download(ctx context.Context, name string) (body io.ReadCloser,
 		body, size, err = c.http.Download(ctx, name)
 		return err
 	})
-	if err == nil && ext != blossom.ThumbnailExt {
+	if err == nil && !strings.HasPrefix(ext, "thumb.") { // a thumbnail is named by the original's hash
 		body = &verifiedBody{body, sha256.New(), want}
 	}
 	return body, size, c.explainNotFound(err, "no such file")

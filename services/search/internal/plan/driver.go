@@ -31,7 +31,7 @@ type request struct {
 	rows int64
 	// oldIndexes is set by Plan.AvoidNewIndexes.
 	oldIndexes bool
-	// scope is what the reader can see. Plan.Walk reads it for a filter without #h.
+	// scope holds the reader's channels. Plan.Walk reads them for a filter without #h.
 	scope *Scope
 	// overrunAt is set by Plan.NoteOverrun.
 	overrunAt *int64

@@ -22,7 +22,7 @@ const (
 // 200 entries per buffer, unless the table's pages have not been vacuumed yet.
 var budgets = []int64{256, 4096}
 
-// worthProbing returns the scans among which Refine chooses. The first is that of firstScan.
+// worthProbing returns the scans among which Refine chooses. The list starts with firstScan.
 func (q *request) worthProbing() []scan {
 	first := q.firstScan()
 	var tag string
@@ -76,7 +76,7 @@ func (p *Plan) Refine(probe Prober) error {
 }
 
 // cheapest returns the cheapest of scans, and true if its cost is below the last of limits. It probes up to one
-// limit after another, so that its own cost follows that of the result. A probe of an index on an expression
+// limit after another, so that probing costs little if a scan is cheap. A probe of an index on an expression
 // must also read the table, so a limit above exactUpTo counts the entries of a plain index instead.
 func (q *request) cheapest(probe Prober, scans []scan, limits []int64, exactUpTo int64) (scan, bool, error) {
 	best := scans[0]

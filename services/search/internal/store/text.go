@@ -31,7 +31,7 @@ type Found struct {
 	Hits []Hit
 	// Since is the created_at from which on the step has searched, or 0 if no document is older.
 	Since int64
-	// Spent is what the step has used.
+	// Spent is the step's cost and number of segments.
 	Spent plan.Step
 }
 
