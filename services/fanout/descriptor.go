@@ -24,6 +24,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			clusterstatus.Subscriptions: "apiary_fanout_subscriptions",
 			clusterstatus.Backlog:       "apiary_fanout_pending_messages",
 		},
+		RetiredKeysFrom: "search",
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			return New(*cfg, Deps{
 				Bus: env.Bus, Search: NewSearch(env.Peers["search"]), Draining: env.Draining,

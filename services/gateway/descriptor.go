@@ -38,6 +38,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			clusterstatus.Connections:   "apiary_gateway_connections",
 			clusterstatus.Subscriptions: "apiary_gateway_subscriptions",
 		},
+		RetiredKeysFrom: "ingest",
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared
 			cfg.addChecklist(env.Status)

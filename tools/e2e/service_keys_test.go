@@ -94,3 +94,18 @@ func TestServiceKeys_AreRetiredInFanout(t *testing.T) {
 		require.ErrorContains(collect, err, "the caller's key is retired")
 	}, waitTimeout, 10*time.Millisecond)
 }
+
+// A compromised media replica could otherwise stop every gateway.
+func TestServiceKeys_AreNotRetiredByMedia(t *testing.T) {
+	t.Parallel()
+	c := New(t)
+	before := maps.Clone(c.keys)
+	c.keys["retired.workflow"] = before["workflow"]
+	maps.Copy(c.keys, serviceauth.NewKeyring("workflow"))
+	c.Kill(t, "media-1")
+	c.Restart(t, "media-1")
+	c.keys = before
+
+	index := slices.IndexFunc(apiary.Services(&c.config), func(d boot.Descriptor) bool { return d.Name == "gateway" })
+	require.NoError(t, c.tryReplica(t, index, "gateway-2"))
+}

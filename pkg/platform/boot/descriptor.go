@@ -30,6 +30,9 @@ type Descriptor struct {
 	Database Database
 	// Peers names the services that this service calls.
 	Peers []string
+	// RetiredKeysFrom names the peer that tells a service without a database which service keys are retired.
+	// That peer can make the service exit, so it must be a peer that the service cannot work without.
+	RetiredKeysFrom string
 	// Callers lists the gRPC methods that each other service, or the operator, may call. All other
 	// calls are denied, except for HTTP requests from the gateway.
 	Callers rpc.Callers

@@ -147,6 +147,7 @@ func (i *Instance) connect(ctx context.Context, d Descriptor, h Host) (err error
 	i.add("replicas", i.env.Replicas)
 	for _, name := range d.Peers {
 		h.RPC.Service = name
+		h.RPC.TrustRetirements = name == d.RetiredKeysFrom
 		peers, err := rpc.NewPeers(*h.Peers[name], h.RPC)
 		if err != nil {
 			return fmt.Errorf("configure %s replicas: %w", name, err)

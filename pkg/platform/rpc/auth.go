@@ -24,7 +24,7 @@ import (
 const tokenHeader = "apiary-token"
 
 // retiredHeader lists the retired service keys in the response to a health watch. The gateway and
-// fanout have no database, so they learn of those keys from their peers.
+// fanout have no database, so they learn of those keys from one of their peers.
 const retiredHeader = "apiary-retired-keys"
 
 // HTTP is the entry in Callers that allows requests to the HTTP handler.

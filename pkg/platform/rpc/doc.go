@@ -61,6 +61,8 @@ type Deps struct {
 	Credentials *serviceauth.Credentials
 	// Service names the service at the server end. Tokens and certificates are bound to it.
 	Service string
+	// TrustRetirements lets that service retire keys in a client's Credentials, including the client's own key.
+	TrustRetirements bool
 	// Memory is the in-process transport for "mem:///name" targets and servers with a MemoryName.
 	Memory *Memory
 	// Log receives peer state changes and failed calls.

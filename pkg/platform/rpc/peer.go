@@ -151,9 +151,9 @@ func (q *peer) supervise() error {
 // watchHealth applies the status that the replica reports, until the stream fails.
 func (q *peer) watchHealth(ctx context.Context) error {
 	stream, err := q.health.Watch(ctx, &healthpb.HealthCheckRequest{})
-	if credentials := q.owner.deps.Credentials; err == nil && credentials != nil {
+	if err == nil && q.owner.deps.TrustRetirements {
 		header, _ := stream.Header() // Recv reports a failure
-		credentials.Retire(header[retiredHeader])
+		q.owner.deps.Credentials.Retire(header[retiredHeader])
 	}
 	for err == nil {
 		var resp *healthpb.HealthCheckResponse
