@@ -125,10 +125,19 @@ func TestHasUnpushedWork_FindsChangesAndCommits(t *testing.T) {
 	w := startWorkspace(t, h, openThread(t, h.store, "a"))
 	claim := newTestTurn(t, h).claim
 	require.NoError(t, h.launcher.prepare(t.Context(), w, claim, &h.launcher.repositories(claim.Turn)[0]))
-	for i, script := range []string{"echo >fix", "git add .; git commit -qm Fix", "git push -q"} {
-		_, err := w.container.RunScript(t.Context(), w.checkout.StartDir, nil, script)
+	for _, step := range []struct {
+		script     string
+		isUnpushed bool
+	}{
+		{"echo >fix", true},
+		{"git stash -qu", true},
+		{"git stash pop -q; git add .; git commit -qm Fix", true},
+		{"git checkout -q --detach HEAD~", true},
+		{"git checkout -q -; git push -q", false},
+	} {
+		_, err := w.container.RunScript(t.Context(), w.checkout.StartDir, nil, step.script)
 		require.NoError(t, err)
-		require.Equal(t, i < 2, checkout.HasUnpushedWork(t.Context(), w.container), script)
+		require.Equal(t, step.isUnpushed, checkout.HasUnpushedWork(t.Context(), w.container), step.script)
 	}
 }
 

@@ -84,6 +84,10 @@ func TestProxy_PassesOnlyTheAllowedHostsNameInTLS(t *testing.T) {
 		{"mirror.example:443", "evil.example", "", false},
 		{"mirror.example:443", "", "", false},
 		{"mirror.example:443", "evil.example", "\x15\x03\x01\x00\x02\x01\x5a", false}, // a warning, which servers skip
+		{"mirror.example:443", "evil.example", "\x15\x02\x00\x00\x02\x01\x5a", false}, // Go ignores the version
+		{"mirror.example:8443", "evil.example", "\x15\x02\x00\x00\x02\x01\x5a", false},
+		{"mirror.example:8443", "evil.example", "\x16\x02\x00\x00\x04\x01\x00\x00\x00", false},
+		{"mirror.example:443", "evil.example", "\x80\x2e\x01\x03\x03", false}, // SSL 2's hello has no name
 		{"mirror.example:6379", "", "", true},
 		{"mirror.example:6379", "evil.example", "", false},
 		{"192.0.2.1:443", "internal.example", "", true},

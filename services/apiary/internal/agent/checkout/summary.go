@@ -22,19 +22,21 @@ const summaryScript = `find . "$HOME" -maxdepth 6 -name .git -prune 2>/dev/null 
 	break
 done 2>/dev/null`
 
-// unpushedScript prints a line if a clone has uncommitted changes, or commits that are on no server.
+// unpushedScript prints a line if a clone has uncommitted or stashed changes, or commits that are on no server.
+// checkout.sh keeps commits that were pushed earlier in deleted-branch.
 const unpushedScript = `find . -maxdepth 3 -name .git -prune 2>/dev/null | while read -r dir; do
-	git -C "${dir%/.git}" rev-list -1 HEAD --not --remotes
+	git -C "${dir%/.git}" rev-list -1 HEAD --exclude=deleted-branch --branches --not --remotes
+	git -C "${dir%/.git}" rev-parse --quiet --verify refs/stash
 	git -C "${dir%/.git}" --no-optional-locks status --porcelain --ignore-submodules
 done 2>/dev/null | head -n 1`
 
 // HasUnpushedWork reports whether the turn leaves work in a clone that a colleague's turn cannot fetch. It
-// runs even if ctx is canceled. The program must have exited.
+// returns true if it cannot tell, and runs even if ctx is canceled. The program must have exited.
 func HasUnpushedWork(ctx context.Context, c *container.Container) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), container.AfterTurnTimeout)
 	defer cancel()
-	output, _ := c.RunScript(ctx, helper.WorkDir, nil, unpushedScript) // the result is only a hint
-	return output != ""
+	output, err := c.RunScript(ctx, helper.WorkDir, nil, unpushedScript)
+	return output != "" || err != nil
 }
 
 // DescribePushes returns Markdown to append to the reply. The program must have exited.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httputil"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -41,14 +42,18 @@ func (p *Proxy) serveRelayGit(w http.ResponseWriter, r *http.Request) {
 	relay.ServeHTTP(w, r)
 }
 
-// recordUse marks every repository whose name starts any segment of path, so the result does not depend on
-// how the relay reads the path. It returns false after FinishFetching.
+// repositoryPath matches a path that can refer to only one repository, such as /git/OWNER/shop.git/info/refs.
+// The submatch is the repository's name.
+var repositoryPath = regexp.MustCompile(`^/git/\w+/([\w-][\w.-]*?)(?:\.git)?(?:/[\w-]+)*$`)
+
+// recordUse marks the repository that path refers to. An ambiguous path, such as one with "..", marks every
+// repository, so the result does not depend on how the relay reads it. recordUse returns false after FinishFetching.
 func (p *Proxy) recordUse(path string) bool {
-	path = strings.ToLower(path)
+	match := repositoryPath.FindStringSubmatch(path)
 	p.unusedMu.Lock()
 	defer p.unusedMu.Unlock()
 	p.unused = slices.DeleteFunc(p.unused, func(name string) bool {
-		return strings.Contains(path, "/"+strings.ToLower(name))
+		return match == nil || strings.EqualFold(name, match[1])
 	})
 	return !p.hasFinishedFetching
 }
