@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/access"
@@ -171,7 +172,8 @@ func (b *builder) readRelated(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	_, err = b.addMatches(ctx, relatedTo(slices.Concat(b.rows, root)))
+	// Every reply names the root. A filter for the root alone uses an index that omits those replies.
+	_, err = b.addMatches(ctx, relatedTo(b.rows), relatedTo(root))
 	return err
 }
 
@@ -184,20 +186,30 @@ func relatedTo(targets []nostr.ID) nostr.Filter {
 	return nostr.Filter{Kinds: relatedKinds, Tags: []nostr.TagCondition{tag}}
 }
 
-// addMatches adds the channel's events that match f to the related ones, and returns their IDs.
-func (b *builder) addMatches(ctx context.Context, f nostr.Filter) (ids []nostr.ID, err error) {
-	if b.Channel != "" {
-		f.Tags = append(f.Tags, nostr.TagCondition{Name: 'h', Values: []string{b.Channel}})
+// addMatches adds the channel's events that match any of filters to the related ones, and returns their IDs.
+func (b *builder) addMatches(ctx context.Context, filters ...nostr.Filter) (ids []nostr.ID, err error) {
+	var plans []plan.Plan
+	for _, f := range filters {
+		if b.Channel != "" {
+			f.Tags = append(f.Tags, nostr.TagCondition{Name: 'h', Values: []string{b.Channel}})
+		}
+		if p, ok := plan.Rows(&f, b.Reader, maxRelated, b.bytesLeft); ok {
+			plans = append(plans, p)
+		}
 	}
-	p, ok := plan.Rows(&f, b.Reader, maxRelated, b.bytesLeft)
-	if !ok || b.bytesLeft <= 0 {
+	if len(plans) == 0 || b.bytesLeft <= 0 {
 		return nil, nil
 	}
-	_, results, err := b.snapshot.Query(ctx, b.Reader, nil, []plan.Plan{p}, b.observe)
+	_, results, err := b.snapshot.Query(ctx, b.Reader, nil, plans, b.observe)
 	if err != nil {
 		return nil, err
 	}
-	for _, e := range results[0] {
+	events := slices.Concat(results...)
+	sort.Slice(events, func(i, j int) bool { return events[i].Before(&events[j]) })
+	for _, e := range events[:min(len(events), maxRelated)] {
+		if b.bytesLeft <= 0 {
+			break
+		}
 		ids = append(ids, e.ID)
 		if !b.included[e.ID] {
 			b.included[e.ID] = true

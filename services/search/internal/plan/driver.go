@@ -76,8 +76,8 @@ func (q *request) firstScan() scan {
 		return scan{driver: DriverIDs}
 	case authors > 0 && allAddressed(q.kinds) && len(q.kinds)*authors <= maxPairs:
 		return scan{driver: DriverAddress}
-	case len(q.tags) > 0 && (isReference(q.tags[0].name) || q.tags[0].name == "d"):
-		return scan{driver: DriverTag} // few events have such a tag, whatever their kind
+	case len(q.tags) > 0 && (isReference(q.tags[0].name) && len(q.tags[0].values) > 1 || q.tags[0].name == "d"):
+		return scan{driver: DriverTag} // most values have too few events to be worth a scan for each kind
 	case len(q.tags) > 0 && !q.tags[0].unselective:
 		return q.withKinds(scan{driver: DriverTag})
 	case q.channels != nil && q.canScanByAuthor(false) && len(q.channels)*authors <= fewValues:
