@@ -266,12 +266,25 @@ func TestRunQueries_ReportsAnIncompleteResult(t *testing.T) {
 	t.Parallel()
 	s, db := newService(t, testConfig())
 	s.store.Budget = 600
+	requireIncompleteResult(t, s, db)
+}
+
+// The whole budget can take too long if the events are not cached.
+func TestRunQueries_ShortensASlowWalk(t *testing.T) {
+	t.Parallel()
+	s, db := newService(t, testConfig())
+	s.store.WalkTimeout = 0
+	requireIncompleteResult(t, s, db)
+}
+
+func requireIncompleteResult(t *testing.T, s *Service, db *fixture.DB) {
+	t.Helper()
 	community := db.Community(t, "open")
 	var events []*nostr.Event
-	for i := range int64(2000) {
+	for i := range int64(4400) {
 		e := chatAt(testNow-i*1000, "")
 		e.Tags = nostr.Tags{{"t", vocabulary[i%2]}, {"g", vocabulary[1-i%2]}}
-		if i%1999 == 0 {
+		if i%4399 == 0 {
 			e.Tags = nostr.Tags{{"t", "bees"}, {"g", "bees"}}
 		}
 		e.ID = e.ComputeID()
@@ -280,7 +293,7 @@ func TestRunQueries_ReportsAnIncompleteResult(t *testing.T) {
 	db.Insert(t, community, events...)
 	req := queryFor(community, principal(), nostr.Filter{Limit: new(10), Tags: []nostr.TagCondition{
 		{Name: 't', Values: []string{"bees"}}, {Name: 'g', Values: []string{"bees"}},
-	}}, nostr.Filter{IDs: []nostr.ID{events[1998].ID}}) // the continuation returns this old event
+	}}, nostr.Filter{IDs: []nostr.ID{events[4398].ID}}) // the continuation returns this old event
 	c := serve(t, s)
 	for _, req.WantCompleteness = range []bool{false, true} {
 		responses, err := c.Query(t.Context(), req)

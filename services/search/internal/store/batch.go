@@ -77,6 +77,10 @@ func (r *reading) walks() (n int64) {
 	return n
 }
 
+// budgetDivisor reduces the budget after a walk has exceeded Store.WalkTimeout. That can happen twice before the
+// budget is below plan.QuickBudget.
+const budgetDivisor = 7
+
 // runBatch runs the plans of r, and returns the head in their snapshot. Nearly all plans take one round trip.
 // The others walk, and take a slot for slow work if a short walk is not enough.
 func (s *Store) runBatch(ctx context.Context, r reading) (h head, err error) {
@@ -85,16 +89,28 @@ func (s *Store) runBatch(ctx context.Context, r reading) (h head, err error) {
 			return h, err
 		}
 	}
-	walk := func(budget int64) error {
+	walk := func(budget int64, timeout time.Duration) error {
 		return s.InSnapshot(ctx, func(ctx context.Context, snapshot Snapshot) (err error) {
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
 			h, err = snapshot.walk(ctx, r, budget)
 			return err
 		})
 	}
-	if err := walk(min(plan.QuickBudget, s.Budget)); err != nil || h.since == plan.Complete {
+	if err := walk(min(plan.QuickBudget, s.Budget), s.queryTimeout); err != nil || h.since == plan.Complete {
 		return h, err
 	}
-	err = s.asSlowWork(ctx, r.plans[0].Reader(), func() error { return walk(s.Budget) })
+	err = s.asSlowWork(ctx, r.plans[0].Reader(), func() error {
+		// A buffer that comes from disk takes a hundred times as long as a cached buffer. A walk that is too slow
+		// has cached the newest events, so a shorter walk is quick. A count has no use for a partial result.
+		budget := s.Budget
+		for ; r.hasHead && budget > plan.QuickBudget; budget /= budgetDivisor {
+			if err := walk(budget, s.WalkTimeout); fault.ReasonOf(err) != fault.Timeout {
+				return err
+			}
+		}
+		return walk(budget, s.queryTimeout)
+	})
 	return h, err
 }
 

@@ -29,6 +29,9 @@ const maxAttempts = 3
 type Store struct {
 	// Budget is the highest budget of plan.Plan.Walk. Set it before using the Store.
 	Budget int64
+	// WalkTimeout is the time after which a walk for events starts again with a lower budget. Set it before
+	// using the Store.
+	WalkTimeout time.Duration
 
 	pool                         *pgxpool.Pool
 	acquireTimeout, queryTimeout time.Duration
@@ -52,6 +55,9 @@ const (
 // slowShare limits slow work to 1/slowShare of the connections for bulk reads.
 const slowShare = 3
 
+// walkShare limits a long walk to 1/walkShare of the query timeout, which is 2.5 seconds by default.
+const walkShare = 6
+
 // New returns a Store that uses pool. acquireTimeout limits the wait for a connection, and
 // queryTimeout limits each read once it has one. meter may be nil.
 func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration, meter metric.Meter) *Store {
@@ -64,7 +70,7 @@ func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration, meter m
 	slowConns := int64(max(bulkConns/slowShare, 1))
 	return &Store{
 		Budget: plan.FullBudget, pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout, bulk: bulk,
-		hasIndexes: new(atomic.Bool),
+		WalkTimeout: queryTimeout / walkShare, hasIndexes: new(atomic.Bool),
 		slow: limit.NewShares(meter, "search.slow-reads", limit.Capped(
 			limit.Cap{Per: limit.PerPerson, Max: max(slowConns/2, 1)},
 			limit.Cap{Per: limit.Total, Max: slowConns},
@@ -101,7 +107,7 @@ func (s *Store) readBulk(ctx context.Context, fn func(context.Context, *pgx.Conn
 	return s.withSlot(ctx, s.bulk, nostr.PubKey{}, func() error { return s.read(ctx, fn) })
 }
 
-// asSlowWork calls fn, which may keep one connection busy for a second, within the share of such work. Waiting
+// asSlowWork calls fn, which may keep one connection busy for seconds, within the share of such work. Waiting
 // for that share is no sign of overload, because other reads do not wait with it.
 func (s *Store) asSlowWork(ctx context.Context, reader nostr.PubKey, fn func() error) error {
 	return s.withSlot(ctx, s.slow, reader, fn)
