@@ -63,8 +63,9 @@ func requireKey(key nostr.PubKey) error {
 	return nil
 }
 
-// MaxErasureCount is the number at which Erasure.Events stops counting.
-const MaxErasureCount = 100_000
+// MaxErasureCount is the number at which Erasure.Events stops counting. In an old community, each counted event
+// is a read from disk, and the count must end before the request's deadline.
+const MaxErasureCount = 10_000
 
 // Erasure describes the stored data of a person.
 type Erasure struct {
@@ -74,7 +75,7 @@ type Erasure struct {
 	Name string `json:"name"`
 	// Role is empty if the person is not a member.
 	Role string `json:"role"`
-	// Events counts the stored events that the keys have signed, up to 100,000.
+	// Events counts the stored events that the keys have signed, up to 10,000.
 	Events int64 `json:"events"`
 	// Files counts the keys' uploads, including the files that stay because someone else has uploaded them too.
 	Files     int64 `json:"files"`
