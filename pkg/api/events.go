@@ -90,6 +90,8 @@ type SearchPage struct {
 	// SearchedSince is set if the search stopped at its budget. Events from before this time, in Unix seconds,
 	// have not been searched yet. NextCursor continues with them.
 	SearchedSince int64 `json:"searched_since,omitempty"`
+	// Reindexing is true while the search index is being rebuilt, as after a restore. Older matches may be missing.
+	Reindexing bool `json:"reindexing,omitempty"`
 }
 
 // SearchHit is a matching event.

@@ -67,6 +67,8 @@ type Messages struct {
 	Older nostr.ID `json:"older,omitzero"`
 	// AnyWord is true if a search found nothing with all of its words, and matched any of them instead.
 	AnyWord bool `json:"any_word,omitempty"`
+	// Reindexing is true if a search may have missed older messages, because the relay is rebuilding its index.
+	Reindexing bool `json:"reindexing,omitempty"`
 }
 
 // History returns a channel's top-level messages, or ErrNotFound. Like the web app, it orders
@@ -141,6 +143,7 @@ func (c *Client) Search(ctx context.Context, query string, limit int) (result Me
 			snippets = append(snippets, strings.Join(convert(hit.Snippet, func(f api.Fragment) string { return f.Text }), ""))
 		}
 		result.AnyWord = result.AnyWord || page.AnyWord
+		result.Reindexing = result.Reindexing || page.Reindexing
 		request.Cursor = page.NextCursor
 		more = page.NextCursor != ""
 	}

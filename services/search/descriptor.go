@@ -35,10 +35,15 @@ func Describe(cfg *Config) boot.Descriptor {
 			if err != nil {
 				return nil, err
 			}
-			return New(*cfg, Deps{
+			s, err := New(*cfg, Deps{
 				DB: database.Pool(env), Replica: replica, Bus: env.Bus, Log: env.Log, Meter: env.Meter,
 				Tracer: env.Tracer, Draining: env.Draining, Replicas: env.Replicas,
 			})
+			if err != nil {
+				return nil, err
+			}
+			env.Status.Probes["search-index"] = s.probeIndex
+			return s, nil
 		},
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 )
@@ -34,4 +35,15 @@ func (s *Service) getReindex(
 	}
 	out.Scanned, out.Done, err = s.store.RebuildProgress(ctx, community.ID)
 	return out, err
+}
+
+// probeIndex is a clusterstatus.Probe that warns of each rebuild in progress.
+func (s *Service) probeIndex(ctx context.Context) (found []*clusterstatus.Finding, _ error) {
+	hosts, err := s.store.RebuildingHosts(ctx)
+	for _, host := range hosts {
+		found = append(found, clusterstatus.Warning(
+			"the search index of "+host+" is being rebuilt, so searches may miss older messages",
+			`Wait. A million events can take an hour. Do not run "apiary reindex", which would start over.`))
+	}
+	return found, err
 }

@@ -46,6 +46,11 @@ func (s *Service) SearchText(
 	if err != nil {
 		return nil, err
 	}
+	// This comes before the search, because the rebuild can end while the search runs.
+	_, indexed, err := s.store.RebuildProgress(ctx, r.Community)
+	if err != nil {
+		return nil, err
+	}
 	anyWord, canRelax := fulltext.AnyWord(f.Search)
 	if c.AnyWord && canRelax {
 		f.Search = anyWord
@@ -57,13 +62,13 @@ func (s *Service) SearchText(
 		w, err = s.readWindow(ctx, r, f, req, c, limit)
 	}
 	if err != nil || w.isEmpty() {
-		return &searchv1.SearchTextResponse{}, err
+		return &searchv1.SearchTextResponse{Reindexing: !indexed}, err
 	}
 	page, events, err := s.loadHits(ctx, r, w.hits[:min(limit, len(w.hits))])
 	if err != nil {
 		return nil, err
 	}
-	resp = &searchv1.SearchTextResponse{NextCursor: w.cursorAfter(len(page)), AnyWord: c.AnyWord}
+	resp = &searchv1.SearchTextResponse{NextCursor: w.cursorAfter(len(page)), AnyWord: c.AnyWord, Reindexing: !indexed}
 	if len(page) == len(w.hits) {
 		resp.SearchedSince = w.stoppedAt
 	}

@@ -4091,7 +4091,7 @@ components:
           description: role is empty if the person is not a member.
         events:
           type: integer
-          description: events counts the stored events that the keys have signed, up to 100,000.
+          description: events counts the stored events that the keys have signed, up to 10,000.
         files:
           type: integer
           description: files counts the keys' uploads, including the files that stay because someone else has uploaded them too.
@@ -5494,6 +5494,9 @@ components:
         searched_since:
           type: integer
           description: searched_since is set if the search stopped at its budget. Events from before this time, in Unix seconds, have not been searched yet. next_cursor continues with them.
+        reindexing:
+          type: boolean
+          description: reindexing is true while the search index is being rebuilt, as after a restore. Older matches may be missing.
       type: object
       required: [hits]
       description: SearchPage is a page of matches.

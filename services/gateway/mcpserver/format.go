@@ -98,10 +98,13 @@ func notes(m *sdk.Message) (list []string) {
 // formatMessages returns one entry per message, under a heading for each run of the same day and channel.
 // channels holds the labels of channels by ID. It is nil for a list from one channel.
 func formatMessages(list sdk.Messages, channels map[string]string) string {
-	if len(list.Messages) == 0 {
-		return "No messages."
-	}
 	var lines []string
+	if list.Reindexing {
+		lines = append(lines, "The search index is being rebuilt, so older messages may be missing.")
+	}
+	if len(list.Messages) == 0 {
+		return strings.Join(append(lines, "No messages."), "\n")
+	}
 	if list.AnyWord {
 		lines = append(lines, "No message has all of the words. These have some of them.")
 	}

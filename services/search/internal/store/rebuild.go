@@ -59,6 +59,11 @@ type progressRow struct {
 var sqlRebuildProgress = stmt.Query1[tenant.ID, progressRow](`
 SELECT coalesce(max(scanned), 0) AS scanned, count(*) = 0 AS done FROM search.rebuilds WHERE community_id = $1`)
 
+var sqlRebuildingHosts = stmt.Query0[string](`
+SELECT h.host FROM search.rebuilds r CROSS JOIN LATERAL (
+    SELECT host FROM ingest.community_hosts WHERE community_id = r.community_id AND is_primary LIMIT 1) AS h
+ORDER BY r.community_id`, stmt.Uses("rebuilds_pkey", "community_hosts_community"))
+
 var sqlCountEvents = stmt.Query2[tenant.ID, int, int64](`
 SELECT count(*) FROM (SELECT FROM ingest.events WHERE community_id = $1 AND public.whole_community(community_id)
     LIMIT $2) AS counted`, stmt.Uses("events_time"))
@@ -118,6 +123,15 @@ func (s *Store) RebuildProgress(ctx context.Context, community tenant.ID) (scann
 		return sqlRebuildProgress(community).Scan(ctx, conn, &row)
 	})
 	return row.Scanned, row.Done, err
+}
+
+// RebuildingHosts returns the primary hostname of each community whose rebuild has not finished.
+func (s *Store) RebuildingHosts(ctx context.Context) (hosts []string, err error) {
+	err = s.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		hosts, err = sqlRebuildingHosts().All(ctx, conn)
+		return err
+	})
+	return hosts, err
 }
 
 // CountEvents returns the number of events in a community, or 0 if there are too many to count.

@@ -73,6 +73,11 @@ function Results({ query }: { query: string }) {
   );
   return (
     <>
+      {result.data?.some((page) => page.reindexing) && (
+        <Text role="status" size="sm" c="dimmed">
+          The search index is being rebuilt, so older messages may be missing.
+        </Text>
+      )}
       {result.data?.[0]?.any_word && (
         <Text role="status" size="sm" c="dimmed">
           No message has all of the words. These have some of them.

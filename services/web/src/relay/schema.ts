@@ -4057,7 +4057,7 @@ export interface components {
             name: string;
             /** @description role is empty if the person is not a member. */
             role: string;
-            /** @description events counts the stored events that the keys have signed, up to 100,000. */
+            /** @description events counts the stored events that the keys have signed, up to 10,000. */
             events: number;
             /** @description files counts the keys' uploads, including the files that stay because someone else has uploaded them too. */
             files: number;
@@ -5022,6 +5022,8 @@ export interface components {
             any_word?: boolean;
             /** @description searched_since is set if the search stopped at its budget. Events from before this time, in Unix seconds, have not been searched yet. next_cursor continues with them. */
             searched_since?: number;
+            /** @description reindexing is true while the search index is being rebuilt, as after a restore. Older matches may be missing. */
+            reindexing?: boolean;
         };
         /** @description SearchRequest selects a page of matches. */
         SearchRequest: {

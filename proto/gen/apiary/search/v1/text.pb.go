@@ -125,6 +125,8 @@ type SearchTextResponse struct {
 	// searched_since is set if the search used up its budget, and all hits that it found have been returned. It is
 	// the created_at of the oldest events that were searched. next_cursor continues before them.
 	SearchedSince int64 `protobuf:"varint,4,opt,name=searched_since,json=searchedSince,proto3" json:"searched_since,omitempty"`
+	// reindexing is true if the community's index is being rebuilt, so that older matches may be missing.
+	Reindexing    bool `protobuf:"varint,5,opt,name=reindexing,proto3" json:"reindexing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -185,6 +187,13 @@ func (x *SearchTextResponse) GetSearchedSince() int64 {
 		return x.SearchedSince
 	}
 	return 0
+}
+
+func (x *SearchTextResponse) GetReindexing() bool {
+	if x != nil {
+		return x.Reindexing
+	}
+	return false
 }
 
 // TextHit is a full-text match.
@@ -317,13 +326,16 @@ const file_apiary_search_v1_text_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x18.apiary.common.v1.FilterR\x06filter\x12\x16\n" +
 	"\x06prefix\x18\x04 \x01(\bR\x06prefix\x12\x16\n" +
 	"\x06recent\x18\x05 \x01(\bR\x06recent\x12\x16\n" +
-	"\x06cursor\x18\x06 \x01(\tR\x06cursor\"\xa6\x01\n" +
+	"\x06cursor\x18\x06 \x01(\tR\x06cursor\"\xc6\x01\n" +
 	"\x12SearchTextResponse\x12-\n" +
 	"\x04hits\x18\x01 \x03(\v2\x19.apiary.search.v1.TextHitR\x04hits\x12\x1f\n" +
 	"\vnext_cursor\x18\x02 \x01(\tR\n" +
 	"nextCursor\x12\x19\n" +
 	"\bany_word\x18\x03 \x01(\bR\aanyWord\x12%\n" +
-	"\x0esearched_since\x18\x04 \x01(\x03R\rsearchedSince\"i\n" +
+	"\x0esearched_since\x18\x04 \x01(\x03R\rsearchedSince\x12\x1e\n" +
+	"\n" +
+	"reindexing\x18\x05 \x01(\bR\n" +
+	"reindexing\"i\n" +
 	"\aTextHit\x12\x14\n" +
 	"\x05event\x18\x01 \x01(\fR\x05event\x12\x12\n" +
 	"\x04edit\x18\x02 \x01(\fR\x04edit\x124\n" +
