@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -73,7 +73,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -158,7 +158,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -215,7 +215,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -264,7 +264,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -346,7 +346,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -408,7 +408,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -469,7 +469,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -531,7 +531,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -592,7 +592,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -647,7 +647,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -671,7 +671,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -695,7 +695,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -719,7 +719,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -743,7 +743,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -767,7 +767,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -791,7 +791,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -807,7 +807,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -823,7 +823,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -839,7 +839,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -855,7 +855,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -871,7 +871,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -887,7 +887,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/evaluation.yaml
@@ -904,7 +904,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 stringData:
   postgres-password: "evaluation"
   postgres-url: postgres://apiary:evaluation@apiary-postgres:5432/apiary?sslmode=disable
@@ -948,7 +948,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 data:
   communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"localhost\"}]}"
 ---
@@ -965,7 +965,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 data:
   nats.conf: |
     server_name: $POD_NAME
@@ -998,7 +998,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1021,7 +1021,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1044,7 +1044,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_AUDIT_TARGETS: "dns:///apiary-audit-peers:7404"
@@ -1072,7 +1072,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1095,7 +1095,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DATA: "/data"
@@ -1119,7 +1119,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1141,7 +1141,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1164,7 +1164,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
   annotations:
     helm.sh/resource-policy: keep
 spec:
@@ -1185,7 +1185,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   type: ClusterIP
   selector:
@@ -1208,7 +1208,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   clusterIP: None
   selector:
@@ -1231,7 +1231,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   clusterIP: None
   # NATS servers must discover each other to become ready.
@@ -1258,7 +1258,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1284,7 +1284,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1310,7 +1310,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1336,7 +1336,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1362,7 +1362,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1388,7 +1388,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1414,7 +1414,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1439,7 +1439,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1554,7 +1554,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1665,7 +1665,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1778,7 +1778,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1897,7 +1897,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -2016,7 +2016,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2129,7 +2129,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2242,7 +2242,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   serviceName: apiary-postgres
   replicas: 1
@@ -2324,7 +2324,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
 spec:
   serviceName: apiary-nats
   replicas: 3
@@ -2411,7 +2411,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
   annotations:
     helm.sh/hook: post-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2449,7 +2449,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
@@ -2501,7 +2501,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
@@ -2553,7 +2553,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2628,7 +2628,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
   annotations:
     helm.sh/hook: post-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

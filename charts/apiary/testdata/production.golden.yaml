@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     pod-security.kubernetes.io/enforce: restricted
     team: chat
   name: apiary-agent-scout-45aeff
@@ -33,7 +33,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -54,7 +54,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -90,7 +90,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -149,7 +149,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -204,7 +204,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -297,7 +297,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -363,7 +363,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -426,7 +426,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -490,7 +490,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -553,7 +553,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -613,7 +613,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -635,7 +635,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -662,7 +662,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -689,7 +689,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -716,7 +716,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -743,7 +743,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -770,7 +770,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -797,7 +797,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -824,7 +824,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -842,7 +842,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -861,7 +861,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -880,7 +880,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -899,7 +899,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -918,7 +918,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -937,7 +937,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -956,7 +956,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -976,7 +976,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -996,7 +996,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1023,7 +1023,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1050,7 +1050,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1084,7 +1084,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1111,7 +1111,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1142,7 +1142,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1168,7 +1168,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1195,7 +1195,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     helm.sh/resource-policy: keep
@@ -1218,7 +1218,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -1239,7 +1239,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -1260,7 +1260,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1287,7 +1287,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     lb.example/kind: tcp
@@ -1316,7 +1316,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1345,7 +1345,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1374,7 +1374,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1403,7 +1403,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1432,7 +1432,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1461,7 +1461,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1490,7 +1490,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1518,7 +1518,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1607,7 +1607,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1759,7 +1759,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -1906,7 +1906,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2046,7 +2046,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2200,7 +2200,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2356,7 +2356,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2517,7 +2517,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2665,7 +2665,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2697,7 +2697,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2729,7 +2729,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2761,7 +2761,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2793,7 +2793,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2825,7 +2825,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2857,7 +2857,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2890,7 +2890,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2914,7 +2914,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2938,7 +2938,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2962,7 +2962,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -2986,7 +2986,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -3010,7 +3010,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     owner: platform
@@ -3034,7 +3034,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
@@ -3072,7 +3072,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
     tier: jobs
   annotations:
@@ -3151,7 +3151,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback
@@ -3255,7 +3255,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.5.0
+    helm.sh/chart: apiary-0.6.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade

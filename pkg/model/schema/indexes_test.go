@@ -15,7 +15,7 @@ import (
 // The previous release's database accepts writes during a build, and an interrupted build can be repeated.
 func TestIndexes_AreBuiltBesideWrites(t *testing.T) {
 	t.Parallel()
-	url := releasedDatabase(t)
+	url := loadFile(t, baselineFile)
 	conn := connect(t, url)
 	missing := func() []string {
 		names, err := postgres.MissingIndexes(t.Context(), conn)

@@ -19,8 +19,13 @@ import (
 
 var release = flag.Bool("release", false, "record the current schema as that of the latest release")
 
-// releasedFile is a dump of a new database of the latest release.
-const releasedFile = "testdata/released.sql"
+// Dumps of new databases.
+const (
+	// releasedFile is from the latest release.
+	releasedFile = "testdata/released.sql"
+	// baselineFile is from schema.BaselineRelease, the oldest release that an upgrade can start from.
+	baselineFile = "testdata/baseline.sql"
+)
 
 const releasedHead = `-- A new database of the latest release, from pg_dump. Do not edit.
 -- To replace it at a release, see .github/CONTRIBUTING.md.
@@ -37,9 +42,11 @@ func TestUpgrade_GivesTheSchemaOfANewDatabase(t *testing.T) {
 	// Loading a dump removes some parentheses, so both sides must have been through one.
 	normalize := func(url string) string { return dump(t, load(t, dump(t, url, "--schema-only")), "--schema-only") }
 	want := normalize(pgtest.URL(t))
-	upgraded := releasedDatabase(t)
-	require.NoError(t, postgres.Migrate(t.Context(), upgraded))
-	require.Equal(t, want, normalize(upgraded))
+	for _, file := range []string{baselineFile, releasedFile} {
+		upgraded := loadFile(t, file)
+		require.NoError(t, postgres.Migrate(t.Context(), upgraded), file)
+		require.Equal(t, want, normalize(upgraded), file)
+	}
 }
 
 // recordRelease rewrites releasedFile. A dump loads into later major versions, but not always into earlier ones,
@@ -75,7 +82,7 @@ RESET session_replication_role`
 
 func TestUpgrade_KeepsTheData(t *testing.T) {
 	t.Parallel()
-	url := releasedDatabase(t)
+	url := loadFile(t, baselineFile)
 	conn := connect(t, url)
 	_, err := conn.Exec(t.Context(), usedRelay)
 	require.NoError(t, err)
@@ -102,7 +109,7 @@ GROUP BY table_schema, table_name`)
 
 func TestUpgrade_LeavesOlderDataUntouched(t *testing.T) {
 	t.Parallel()
-	url := releasedDatabase(t)
+	url := loadFile(t, baselineFile)
 	conn := connect(t, url)
 	run := func(sql string) {
 		_, err := conn.Exec(t.Context(), sql)
@@ -135,11 +142,11 @@ func TestUpgrade_LeavesOlderDataUntouched(t *testing.T) {
 	requireRefused(postgres.ErrSchemaTooOld)
 }
 
-// releasedDatabase returns the URL of a database with the contents of releasedFile.
-func releasedDatabase(t *testing.T) string {
+// loadFile is like load for the dump in a file.
+func loadFile(t *testing.T, file string) string {
 	t.Helper()
 	pgtest.URL(t) // creates the roles
-	script, err := os.ReadFile(releasedFile)
+	script, err := os.ReadFile(file)
 	require.NoError(t, err)
 	return load(t, string(script))
 }
