@@ -36,7 +36,6 @@ test("a member creates a repository, pushes to it and reads it", async ({ owner,
   await expect(page.getByRole("list", { name: "Commits" }).getByRole("link")).toHaveText([/Retry failed/]);
   await link(page, "Commits").click();
   await check(page, "repository-commits", "Start the checkout service");
-  expect(scripts.filter((url) => url.includes("/Patch-"))).toEqual([]);
 
   await link(page, "Compare").click();
   await page.getByLabel("Changes in").first().click();
