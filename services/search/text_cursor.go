@@ -13,7 +13,7 @@ import (
 )
 
 // windowSlack is the number of matches that a window can gain between pages, from backdated events
-// or edits. Beyond that the window is split, and later pages may repeat hits.
+// or edits. Beyond that the window is partial.
 const windowSlack = 100
 
 // textCursor is a position in search results. Matches are ranked within windows of consecutive
@@ -64,8 +64,11 @@ func parseTextCursor(text string, now int64) (textCursor, error) {
 // window holds the hits that a client has yet to receive from one ranking window.
 type window struct {
 	cursor textCursor
-	hits   []store.Hit // in order of score
+	hits   []store.Hit // in order of score, or newest first if the window is partial
 	more   bool        // older matches may follow the window
+	// partialEnd is set if a later page has read only the start of its window, because the window has grown or the
+	// budget has run out. The rest may have hits of earlier pages, so the next cursor must keep Oldest and Last.
+	partialEnd *hitKey
 	// stoppedAt is the result of textScan.stoppedAt if the window ends there.
 	stoppedAt int64
 }
@@ -81,7 +84,12 @@ func newWindow(c textCursor, hits []store.Hit, size int, scan *textScan) window 
 	}
 	w := window{more: n < len(hits) || !scan.done}
 	switch {
-	case n == len(hits) && w.more && (!resumed || byTime(scan.position, c.Oldest) <= 0):
+	case resumed && n < len(hits) && byTime(keyOf(hits[n]), c.Oldest) <= 0:
+		w.partialEnd = new(keyOf(hits[n-1]))
+	case resumed && !scan.done && byTime(scan.position, c.Oldest) < 0:
+		w.partialEnd = new(scan.position)
+		w.stoppedAt = scan.stoppedAt()
+	case n == len(hits) && w.more && (!resumed || byTime(scan.position, c.Oldest) == 0):
 		c.Oldest = scan.position
 		w.stoppedAt = scan.stoppedAt()
 	case n > 0:
@@ -92,7 +100,9 @@ func newWindow(c textCursor, hits []store.Hit, size int, scan *textScan) window 
 	}
 	w.cursor = c
 	w.hits = slices.DeleteFunc(hits[:n], func(h store.Hit) bool { return resumed && byScore(keyOf(h), c.Last) <= 0 })
-	sortByScore(w.hits)
+	if w.partialEnd == nil {
+		sortByScore(w.hits)
+	}
 	return w
 }
 
@@ -104,6 +114,10 @@ func sortByScore(hits []store.Hit) {
 func (w *window) cursorAfter(n int) string {
 	c := w.cursor
 	switch {
+	case w.partialEnd != nil && n < len(w.hits):
+		c.After = keyOf(w.hits[n-1])
+	case w.partialEnd != nil:
+		c.After = *w.partialEnd
 	case n < len(w.hits):
 		c.Last = keyOf(w.hits[n-1])
 	case w.more:
