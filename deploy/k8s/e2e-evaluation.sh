@@ -8,6 +8,11 @@ rejected() {
 	! k exec operator -- /service doctor --strict --ingest apiary-ingest-peers:7401 >"$work/doctor.log" 2>&1 &&
 		[ "$(grep -o '^ERROR [a-z-]*' "$work/doctor.log" | sort -u)" = "ERROR keys" ]
 }
+# replaced succeeds if all ingest pods have the same settings.
+replaced() {
+	[ "$(k get pods -l app.kubernetes.io/component=ingest -o 'jsonpath={..labels.apiary/revision}' |
+		xargs -n 1 | sort -u | wc -l)" = 1 ]
+}
 
 [ -z "$(kubectl get namespace apiary --ignore-not-found)" ] ||
 	fail "the README's commands need the namespace apiary, which exists; use another cluster"
@@ -45,7 +50,9 @@ step "declare a community with a company's sign-in, and sign in as its owner"
 k create secret generic apiary-keys --from-literal client-secret=end-to-end-secret \
 	--from-literal escrow-secret=insecure-evaluation-only-escrow-secret
 start_dex
-helm upgrade apiary charts/apiary -n "$namespace" --wait --reuse-values -f deploy/k8s/e2e-sign-in.yaml >/dev/null
+# Without --wait, the declaration is applied while the old ingest pods run, which do not allow this issuer.
+helm upgrade apiary charts/apiary -n "$namespace" --reuse-values -f deploy/k8s/e2e-sign-in.yaml >/dev/null
+await replaced
 forward dex :5556
 dex=$forwarded
 forward apiary-gateway :80

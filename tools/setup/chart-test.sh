@@ -78,6 +78,17 @@ for values in "$chart"/testdata/valid/*.yaml "$example"; do
 done
 
 render -f "$chart/testdata/base.yaml" >"$work/base.yaml"
+
+# The Job that applies a declaration must reach the new ingest pods, and none that lack a setting or a secret.
+revision() { render -f "$chart/testdata/base.yaml" "$@" | awk '$1 == "apiary/revision:" {print $2}' | uniq -d; }
+before=$(revision)
+[ -n "$before" ] || fail "the Service ingest-current does not select ingest's pods"
+grep -q -- '--ingest=apiary-ingest-current:' "$work/base.yaml" || fail "the Job does not use the Service ingest-current"
+[ "$(revision --set ingest.replicas=5)" = "$before" ] || fail "scaling ingest would replace its pods"
+for change in image.tag=next escrowSecret.existingSecret=next 'ingest.config.ingest\.sign-in-allow={dex}'; do
+	[ "$(revision --set "$change")" != "$before" ] || fail "$change: the Job could reach an older ingest pod"
+done
+
 for values in "$chart"/testdata/invalid/*.yaml; do
 	wants=$(sed -n '1s/^# wants: //p' "$values")
 	[ -n "$wants" ] || fail "$values must start with a '# wants: ERROR' comment"

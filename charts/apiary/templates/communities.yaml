@@ -79,7 +79,7 @@ spec:
         - apply
         - /declaration/communities.yaml
         - --source=the values of the Helm release {{ .root.Release.Namespace }}/{{ .root.Release.Name }}
-        - --ingest={{ include "apiary.fullname" .root }}-ingest-peers:{{ index (include "apiary.components" .root | fromYaml) "ingest" "port" }}
+        - --ingest={{ include "apiary.fullname" .root }}-ingest-current:{{ index (include "apiary.components" .root | fromYaml) "ingest" "port" }}
       securityContext:
         {{- include "apiary.containerSecurity" . | nindent 8 }}
       env:

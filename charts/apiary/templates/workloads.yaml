@@ -4,6 +4,13 @@
 {{- $ctx := dict "root" $ "name" $name }}
 {{- $environment := include "apiary.environment" (dict "root" $ "name" $name "component" $component "all" $all "settings" $s) }}
 {{- $grace := add $s.drain.preStopSeconds $s.drain.timeoutSeconds 15 }}
+{{- $secretEnv := include "apiary.secretEnv" (dict "root" $ "name" $name "component" $component) }}
+{{- $revision := dict }}
+{{- if eq $name "ingest" }}
+{{- /* Each input is also in the pod template, so the label never causes a rollout by itself. */}}
+{{- $inputs := list (include "apiary.image" $ctx) $environment $secretEnv (pick $s "extraEnv" "extraVolumes" "extraVolumeMounts" "podAnnotations") }}
+{{- $revision = dict "apiary/revision" (toJson $inputs | sha256sum | trunc 16) }}
+{{- end }}
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -46,7 +53,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "apiary.podLabels" (merge (dict "labels" $s.podLabels) $ctx) | nindent 8 }}
+        {{- include "apiary.podLabels" (merge (dict "reserved" $revision "labels" $s.podLabels) $ctx) | nindent 8 }}
       annotations:
         {{- merge (dict "checksum/config" (sha256sum $environment)) (default dict $s.podAnnotations) | toYaml | nindent 8 }}
     spec:
@@ -77,7 +84,7 @@ spec:
           envFrom:
             - configMapRef: {name: {{ include "apiary.fullname" $ }}-{{ $name }}}
           env:
-            {{- include "apiary.secretEnv" (dict "root" $ "name" $name "component" $component) | trim | nindent 12 }}
+            {{- $secretEnv | trim | nindent 12 }}
             {{- with $s.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -149,6 +156,20 @@ spec:
   ports:
     - {name: {{ $component.protocol }}, port: {{ $component.port }}, targetPort: {{ $component.protocol }}, appProtocol: {{ eq $component.protocol "grpc" | ternary "kubernetes.io/h2c" "http" }}}
     - {name: admin, port: {{ include "apiary.adminPort" . }}, targetPort: admin, appProtocol: http}
+{{- with $revision }}
+---
+# The pods that have this revision's image and settings, for the Job that applies the declaration. That Job starts
+# while older pods still run, and those would refuse a declaration that needs a new setting.
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "apiary.metadata" (merge (dict "suffix" "-current") $ctx) | nindent 2 }}
+spec:
+  selector:
+    {{- merge (include "apiary.selector" $ctx | fromYaml) . | toYaml | nindent 4 }}
+  ports:
+    - {name: {{ $component.protocol }}, port: {{ $component.port }}, targetPort: {{ $component.protocol }}, appProtocol: kubernetes.io/h2c}
+{{- end }}
 {{- if and $s.autoscaling.enabled $.Values.keda.enabled }}
 ---
 apiVersion: keda.sh/v1alpha1

@@ -444,6 +444,31 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# The pods that have this revision's image and settings, for the Job that applies the declaration. That Job starts
+# while older pods still run, and those would refuse a declaration that needs a new setting.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-ingest-current
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: ingest
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.6.0
+spec:
+  selector:
+    apiary/revision: 9ec4da374a82da94
+    app.kubernetes.io/component: ingest
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/name: apiary
+  ports:
+    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+---
+# Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
@@ -888,6 +913,7 @@ spec:
   template:
     metadata:
       labels:
+        apiary/revision: 9ec4da374a82da94
         app.kubernetes.io/component: ingest
         app.kubernetes.io/instance: apiary
         app.kubernetes.io/name: apiary
@@ -1322,7 +1348,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-communities-a9bae0db
+  name: apiary-communities-62cf79d6
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: communities
@@ -1374,7 +1400,7 @@ spec:
             - apply
             - /declaration/communities.yaml
             - --source=the values of the Helm release apiary/apiary
-            - --ingest=apiary-ingest-peers:7401
+            - --ingest=apiary-ingest-current:7401
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

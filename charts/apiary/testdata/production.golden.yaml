@@ -1419,6 +1419,34 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# The pods that have this revision's image and settings, for the Job that applies the declaration. That Job starts
+# while older pods still run, and those would refuse a declaration that needs a new setting.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-ingest-current
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: ingest
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.6.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  selector:
+    apiary/revision: 1406ea265cee24da
+    app.kubernetes.io/component: ingest
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/name: apiary
+  ports:
+    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+---
+# Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
@@ -2065,6 +2093,7 @@ spec:
   template:
     metadata:
       labels:
+        apiary/revision: 1406ea265cee24da
         app.kubernetes.io/component: ingest
         app.kubernetes.io/instance: apiary
         app.kubernetes.io/name: apiary
@@ -3218,7 +3247,7 @@ spec:
             - apply
             - /declaration/communities.yaml
             - --source=the values of the Helm release apiary/apiary
-            - --ingest=apiary-ingest-peers:7401
+            - --ingest=apiary-ingest-current:7401
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -45,7 +45,7 @@ tests:
     asserts:
       - notEqual: {path: 'spec.template.metadata.annotations["checksum/config"]', value: ""}
   - it: uses headless Services for peer discovery
-    documentSelector: {path: kind, value: Service, matchMany: true}
+    documentSelector: {path: "[?(@.metadata.name =~ /-peers$/)].kind", value: Service, matchMany: true}
     asserts:
       - equal: {path: spec.clusterIP, value: None}
       - equal: {path: spec.publishNotReadyAddresses, value: true}
