@@ -289,7 +289,7 @@ migrations:
   useHelmHooks: true
   # -- Annotations for the migration Job and its NetworkPolicy, such as an Argo CD sync wave.
   annotations: {}
-  # -- Job deadline, in seconds. New indexes can take a minute for each million events.
+  # -- Job deadline, in seconds. New indexes can take three minutes for each million events.
   activeDeadlineSeconds: 21600
   # -- Number of retries before the Job fails.
   backoffLimit: 10

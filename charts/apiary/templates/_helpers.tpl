@@ -132,6 +132,15 @@ annotations:
 {{- end }}
 {{- end -}}
 
+{{- /* A hash of ingest's image and settings. All are in the pod template, so the hash alone never causes a rollout. */ -}}
+{{- define "apiary.ingestRevision" -}}
+{{- $all := include "apiary.components" . | fromYaml -}}
+{{- $s := include "apiary.settings" (dict "root" . "name" "ingest") | fromYaml -}}
+{{- $ctx := dict "root" . "name" "ingest" "component" $all.ingest "all" $all "settings" $s -}}
+{{- $extras := pick $s "extraEnv" "extraVolumes" "extraVolumeMounts" "podAnnotations" -}}
+{{- list (include "apiary.image" $ctx) (include "apiary.environment" $ctx) (include "apiary.secretEnv" $ctx) $extras | toJson | sha256sum | trunc 16 -}}
+{{- end -}}
+
 {{- define "apiary.image" -}}
 {{- $i := .root.Values.image -}}
 {{- with $i.registry }}{{ . }}/{{ end }}{{ $i.repository }}/{{ .name }}:{{ index (default dict $i.tags) .name | default $i.tag | default .root.Chart.AppVersion }}

@@ -13,7 +13,7 @@
 {{- end }}
 {{- $declaration := toJson (dict "communities" $communities) }}
 {{- $pod := include "apiary.communitiesPod" (dict "root" . "ctx" $ctx "secrets" $secrets) }}
-{{- $suffix := $m.useHelmHooks | ternary "" (printf "-%s" (sha256sum (printf "%s %s %v %v" $pod $declaration $m.activeDeadlineSeconds $m.backoffLimit) | trunc 8)) }}
+{{- $suffix := $m.useHelmHooks | ternary "" (printf "-%s" (sha256sum (printf "%s %s %s %v %v" $pod $declaration (include "apiary.ingestRevision" .) $m.activeDeadlineSeconds $m.backoffLimit) | trunc 8)) }}
 {{- $hook := dict "helm.sh/hook" "post-install,post-upgrade,post-rollback" "helm.sh/hook-weight" "1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" "helm.sh/hook-output-log-policy" "hook-failed" }}
 ---
 # The name has no hash, so that an earlier Job that is still retrying reads the current declaration.

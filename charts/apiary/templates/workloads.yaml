@@ -4,12 +4,9 @@
 {{- $ctx := dict "root" $ "name" $name }}
 {{- $environment := include "apiary.environment" (dict "root" $ "name" $name "component" $component "all" $all "settings" $s) }}
 {{- $grace := add $s.drain.preStopSeconds $s.drain.timeoutSeconds 15 }}
-{{- $secretEnv := include "apiary.secretEnv" (dict "root" $ "name" $name "component" $component) }}
 {{- $revision := dict }}
 {{- if eq $name "ingest" }}
-{{- /* Each input is also in the pod template, so the label never causes a rollout by itself. */}}
-{{- $inputs := list (include "apiary.image" $ctx) $environment $secretEnv (pick $s "extraEnv" "extraVolumes" "extraVolumeMounts" "podAnnotations") }}
-{{- $revision = dict "apiary/revision" (toJson $inputs | sha256sum | trunc 16) }}
+{{- $revision = dict "apiary/revision" (include "apiary.ingestRevision" $) }}
 {{- end }}
 ---
 apiVersion: v1
@@ -84,7 +81,7 @@ spec:
           envFrom:
             - configMapRef: {name: {{ include "apiary.fullname" $ }}-{{ $name }}}
           env:
-            {{- $secretEnv | trim | nindent 12 }}
+            {{- include "apiary.secretEnv" (dict "root" $ "name" $name "component" $component) | trim | nindent 12 }}
             {{- with $s.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}

@@ -1348,7 +1348,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-communities-62cf79d6
+  name: apiary-communities-78b97e8d
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: communities
