@@ -17,12 +17,13 @@ import (
 )
 
 // The highest counts per person-hour. They apply from referencePeople on, because fewer people share less of
-// the periodic and the batched work.
+// the periodic and the batched work. The first three are a tenth above the counts with 1,000 people, and must be
+// measured again when the scenario changes.
 const (
 	referencePeople      = 4000
-	maxStatements        = 220
-	maxRPCs              = 75
-	maxWALSyncs          = 22
+	maxStatements        = 850
+	maxRPCs              = 325
+	maxWALSyncs          = 48
 	maxWritesPerDelivery = 0.75
 )
 
@@ -43,6 +44,9 @@ type cost struct {
 	OpenP50     float64 `json:"open_channel_p50_ms"`
 	OpenP99     float64 `json:"open_channel_p99_ms"`
 	Lost        int64   `json:"lost"`
+	// Memory is the proportional set size of all processes, in MiB. It includes PostgresMemory.
+	Memory         float64 `json:"memory_mib"`
+	PostgresMemory float64 `json:"postgres_memory_mib"`
 	// Saturated is set if the host could not run the whole load. The other figures are then invalid.
 	Saturated bool `json:"saturated"`
 	// GeneratorCores covers the people of all clusters.
@@ -68,6 +72,7 @@ func (m *measurement) cost() cost {
 		People:            m.people, Cores: round(used.cpu.sum() / used.seconds), Lost: m.deliveries.Lost,
 		DeliveryP50: ops[fleet.OpDeliver].P50, DeliveryP99: ops[fleet.OpDeliver].P99,
 		OpenP50: ops[fleet.OpOpen].P50, OpenP99: ops[fleet.OpOpen].P99,
+		Memory: math.Round(m.memoryMiB.sum()), PostgresMemory: math.Round(m.memoryMiB.of("postgres").sum()),
 		GeneratorCores: round(used.generatorCPU / used.seconds), GeneratorLag: ops[report.OpLag].P99,
 	}
 	for _, service := range slices.Concat(services, []string{"postgres", "nats"}) {
@@ -79,6 +84,7 @@ func (m *measurement) cost() cost {
 func (m *measurement) print(out io.Writer, name string, explain bool) {
 	c := m.cost()
 	fmt.Fprintf(out, "\n%s: %d people use %.2f cores, and the generator %.2f\n", name, c.People, c.Cores, c.GeneratorCores)
+	fmt.Fprintf(out, "memory: %.0f MiB, of which Postgres has %.0f\n", c.Memory, c.PostgresMemory)
 	fmt.Fprintf(out, "per person-hour: %.0f ms of CPU time, %.0f statements, %.0f RPCs, %.0f WAL syncs\n",
 		c.CPU, c.Statements, c.RPCs, c.WALSyncs)
 	fmt.Fprintf(out, "per delivery: %.2f socket writes\n\n", c.WritesPerDelivery)

@@ -110,6 +110,19 @@ func (c *cluster) readCPU(ctx context.Context, now *counters) (err error) {
 	return err
 }
 
+// readMemory returns the proportional set size (PSS) of each process and its descendants, in MiB.
+func (c *cluster) readMemory(ctx context.Context) (tally, error) {
+	memory := tally{}
+	for name, pid := range c.pids {
+		used, _, err := usage.ProcessTree(pid)(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("read the memory of %s: %w", name, err)
+		}
+		memory[name] = used.MemoryMiB
+	}
+	return memory, nil
+}
+
 func (c *cluster) readDatabase(ctx context.Context, now *counters) error {
 	var text string
 	var calls float64

@@ -261,6 +261,8 @@ type measurement struct {
 	people int
 	used   counters
 	step   report.Step
+	// memoryMiB is by process, at the end of the hold.
+	memoryMiB tally
 	// deliveries covers the whole run.
 	deliveries report.Deliveries
 }
@@ -273,7 +275,11 @@ func (s *site) measure(ctx context.Context, c *cluster, users *fleet.Fleet) (*me
 	users.During(func() {}) // reading the counters delays both sides
 	step := users.During(func() { lifecycle.Sleep(ctx, s.hold) })
 	after, err := c.read(ctx)
-	return &measurement{people: s.people, used: after.minus(before), step: step}, err
+	if err != nil {
+		return nil, err
+	}
+	memory, err := c.readMemory(ctx)
+	return &measurement{people: s.people, used: after.minus(before), step: step, memoryMiB: memory}, err
 }
 
 // check fails if deliveries were lost or duplicated, or if requests failed in a way that a slow host does not explain.
