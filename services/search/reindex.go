@@ -42,8 +42,9 @@ func (s *Service) probeIndex(ctx context.Context) (found []*clusterstatus.Findin
 	hosts, err := s.store.RebuildingHosts(ctx)
 	for _, host := range hosts {
 		found = append(found, clusterstatus.Warning(
-			"the search index of "+host+" is being rebuilt, so searches may miss older messages",
-			`Wait. A million events can take an hour. Do not run "apiary reindex", which would start over.`))
+			"the search index of "+host+" is being rebuilt, so searches may miss some messages",
+			"Wait. Search rebuilds one community after another, and a million events can take an hour. "+
+				`Do not run "apiary reindex", which would start over.`))
 	}
 	return found, err
 }

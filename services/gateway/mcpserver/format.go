@@ -100,7 +100,7 @@ func notes(m *sdk.Message) (list []string) {
 func formatMessages(list sdk.Messages, channels map[string]string) string {
 	var lines []string
 	if list.Reindexing {
-		lines = append(lines, "The search index is being rebuilt, so older messages may be missing.")
+		lines = append(lines, "The search index is being rebuilt, so some messages may be missing.")
 	}
 	if len(list.Messages) == 0 {
 		return strings.Join(append(lines, "No messages."), "\n")

@@ -75,7 +75,7 @@ function Results({ query }: { query: string }) {
     <>
       {result.data?.some((page) => page.reindexing) && (
         <Text role="status" size="sm" c="dimmed">
-          The search index is being rebuilt, so older messages may be missing.
+          The search index is being rebuilt, so some messages may be missing.
         </Text>
       )}
       {result.data?.[0]?.any_word && (

@@ -95,7 +95,7 @@ func (c *searchCmd) Run(ctx context.Context, env command.Env) error {
 		page, err := relay.Search(ctx, strings.Join(c.Query, " "), c.Limit+1)
 		page.Messages = command.Limit(env, page.Messages, c.Limit)
 		if page.Reindexing {
-			env.Notef("the search index is being rebuilt, so older messages may be missing")
+			env.Notef("the search index is being rebuilt, so some messages may be missing")
 		}
 		return page, err
 	})
