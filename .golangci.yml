@@ -129,28 +129,10 @@ linters:
           deny:
             - {pkg: github.com/jackc/pgx, desc: "the gateway has no database access; call search or ingest"}
             - {pkg: github.com/nats-io, desc: "use pkg/platform/bus, and only for revocations; events arrive through fanout"}
-            - {pkg: github.com/apiary-relay/apiary/services/ingest, desc: "services never import each other"}
-            - {pkg: github.com/apiary-relay/apiary/services/fanout, desc: "services never import each other"}
-            - {pkg: github.com/apiary-relay/apiary/services/search, desc: "services never import each other"}
-        ingest:
-          files: ["**/services/ingest/**"]
-          deny:
-            - {pkg: github.com/apiary-relay/apiary/services/gateway, desc: "services never import each other"}
-            - {pkg: github.com/apiary-relay/apiary/services/fanout, desc: "services never import each other"}
-            - {pkg: github.com/apiary-relay/apiary/services/search, desc: "services never import each other"}
         fanout:
           files: ["**/services/fanout/**"]
           deny:
             - {pkg: github.com/jackc/pgx, desc: "fanout has no database access; call search"}
-            - {pkg: github.com/apiary-relay/apiary/services/gateway, desc: "services never import each other"}
-            - {pkg: github.com/apiary-relay/apiary/services/ingest, desc: "services never import each other"}
-            - {pkg: github.com/apiary-relay/apiary/services/search, desc: "services never import each other"}
-        search:
-          files: ["**/services/search/**"]
-          deny:
-            - {pkg: github.com/apiary-relay/apiary/services/gateway, desc: "services never import each other"}
-            - {pkg: github.com/apiary-relay/apiary/services/ingest, desc: "services never import each other"}
-            - {pkg: github.com/apiary-relay/apiary/services/fanout, desc: "services never import each other"}
         # The layers of pkg/README.md.
         pkg-public:
           files: ["**/pkg/nostr/**", "**/pkg/api/**", "**/pkg/sdk/**", "**/pkg/text/**", "!$test"]

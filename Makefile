@@ -4,7 +4,7 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 MAKEFLAGS += --no-print-directory
 
-export PATH := $(CURDIR)/.bin:$(CURDIR)/.bin/nodejs/bin:$(PATH)
+export PATH := $(CURDIR)/.bin:$(CURDIR)/.bin/nodejs/bin:$(CURDIR)/tools/dev/node_modules/.bin:$(PATH)
 # Builds and tests use the same flags so that they share the build cache. Linking is a fifth faster
 # without DWARF, which only debuggers need. Stack traces and profiles do not use it.
 export GOFLAGS += -trimpath -gcflags=all=-dwarf=false -ldflags=-w
@@ -46,6 +46,7 @@ FAST_TOOLS := -toolexec 'env GOGC=400'
 
 NPM         := npm --silent --prefix services/web
 WEB_MODULES := services/web/node_modules/.package-lock.json
+BUF         := tools/dev/node_modules/.package-lock.json
 API_MODULES := tools/dev/openapi/node_modules/.package-lock.json
 WEB_BUNDLE  := services/gateway/internal/webapp/dist/app/index.html
 
@@ -64,19 +65,17 @@ demo: go web ## Run the all-in-one with a temporary sample workspace (PORT)
 	@$(MAKE) -s bin/apiary
 	@cd services/web && exec node --import tsx demo/main.ts $(PORT)
 
-cluster: go web-if-possible build nats-server ## Run each service as a local process (HA=1, GATEWAYS, INGESTS, FANOUTS, SEARCHES, PORT, DATA, ARGS)
+cluster: go web-if-possible servers bin/cluster ## Run each service as a local process (HA=1, GATEWAYS, INGESTS, FANOUTS, SEARCHES, PORT, DATA, ARGS)
 	@exec bin/cluster --bin bin --nats-server .bin/nats-server --port $(PORT) --gateways $(GATEWAYS) --ingests $(INGESTS) \
 		--fanouts $(FANOUTS) --searches $(SEARCHES) $(if $(filter 1,$(HA)),--ha) $(data_flag) $(ARGS)
 
-build: go ## Build all binaries into bin/
-	@mkdir -p bin
-	@[ -e bin/cluster ] || echo "building bin/ (the first time takes a few minutes)"
-	@go build $(FAST_TOOLS) -o bin/ $(foreach s,$(SERVICES) apiary,./services/$(s)/cmd/$(s)) ./tools/cluster ./tools/chaos ./tools/bench
+build: services bin/cluster bin/chaos bin/bench ## Build all binaries into bin/
 
 web: $(WEB_BUNDLE) ## Build the web app, which later Go builds embed
 
 ##@ Test
-.PHONY: test test-all suite/go suite/race test-weekly suite/interop suite/web suite/browsers new-user conformance walkthrough chart-test k8s-e2e fuzz
+SUITES := ci go race modules new-user interop web browsers walkthrough bench
+.PHONY: test ci test-all $(SUITES:%=suite/%) ci/go ci/race coverage conformance chart-test k8s-e2e fuzz
 
 # Each test copies a database of several hundred files. Keep them in memory if 4 GiB are free.
 pg_in_memory = $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 4 * 2^20 {print "-dir /dev/shm"}')
@@ -90,7 +89,7 @@ go_test = APIARY_TEST_CHECKSUM='$(checksum)' go run $(FAST_TOOLS) ./tools/pgtmp 
 	gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped -- \
 	$(FAST_TOOLS) -vet=off -timeout=45m $(2) $(ARGS) $(or $(PACKAGES),$(1))
 
-# These packages' tests start many processes, such as the CLI, Git and Postgres. They run in test-all.
+# These packages' tests start many processes, such as the CLI, Git and Postgres. CI runs them after make test.
 SLOW := services/apiary/cmd/apiary services/apiary/internal/backup services/apiary/internal/cli/operator \
 	services/media/internal/git pkg/platform/postgres
 QUICK = ./tools/e2e $(filter-out $(addprefix %/,$(SLOW)),$(shell go list -e ./services/... ./pkg/...)) \
@@ -100,58 +99,80 @@ QUICK = ./tools/e2e $(filter-out $(addprefix %/,$(SLOW)),$(shell go list -e ./se
 test: go gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)
 	@GOGC=400 $(call go_test,$(QUICK),-short -p $(overcommit))
 
-test-all: ## Run the suites go, race, interop and web, or ONLY=browsers (ONLY, PACKAGES, ARGS, SPECS, PASSED)
-	@tools/setup/suites.sh $(or $(ONLY),go race interop web)
+ci: ## Run what every change must pass, which includes make test (needs Linux and root)
+	@.ci/run
 
-# The go suite has every Go test at its full size, except those of the benchmarks. PASSED names the JSON output of an
-# earlier run, whose passed tests it then leaves out. The shared end-to-end cases and the access matrix run on separate
-# services in the race suite, and on the all-in-one in the weekly run.
-ALL = ./tools/e2e $(filter-out %/tools/bench,$(shell go list -e -tags integration work))
-suite/go: go web-if-possible build nats-server versitygw dex gotestsum
-	@selected="$(if $(PASSED),$$(go run ./tools/setup/remaining $(PASSED) $(ALL)),$(ALL))"; \
-		$(call go_test,$$selected,-tags integration -p 3 -shuffle=on -skip '^Test(AccessMatrix_)?Split$$|^Test.*AllInOne$$')
+test-all: ## Run what a release must pass, which includes make ci (ONLY names suites; PACKAGES, ARGS, SPECS)
+	@tools/setup/suites.sh $(or $(ONLY),$(SUITES))
+
+# The end-to-end tests run the services in their own process, so they count too.
+coverage: go gotestsum ## Report the statements of pkg and services that make test reaches (PACKAGES, ARGS)
+	@$(MAKE) test ARGS='-coverpkg=./pkg/...,./services/... -coverprofile=coverage.out $(ARGS)'
+	@go tool cover -func coverage.out | tail -n 1
+	@echo "to see each line, run: go tool cover -html coverage.out"
+
+ci/go: go gotestsum
+	@GOGC=400 $(call go_test,$(SLOW:%=./%),-short -p $(overcommit))
+	@GOGC=400 $(call go_test,./tools/e2e,-run '^TestAccessMatrix_Split$$')
+
+# The path of a message, whose goroutines share the most memory.
+DELIVERY := ./services/gateway/... ./services/fanout/... ./services/ingest/internal/write/commit \
+	./services/ingest/internal/write/verify
+ci/race: go gotestsum
+	@$(call go_test,$(DELIVERY),-short $(RACE) -p 3)
+
+suite/ci: ci
+
+# What the tests with the build tag "integration" start.
+PROGRAMS := web-if-possible servers bin/cluster versitygw dex
+
+# Every Go test at its full size.
+suite/go: go $(PROGRAMS) gotestsum
+	@GOGC=400 $(call go_test,./tools/e2e work,-tags integration -p 3 -shuffle=on)
+	@$(if $(PACKAGES),,$(call go_test,./services/apiary ./services/search/internal/plan -sweep,-run KeepTheirKeys))
 
 # Packages whose goroutines share memory.
-CONCURRENT := ./pkg/nostr/client ./pkg/sdk/... $(patsubst %,./pkg/platform/%/...,bus commitlog lifecycle limit recent rpc) \
-	$(patsubst %,./services/ingest/internal/%,write/commit write/verify chat/presence) \
-	./services/gateway/... ./services/fanout/... ./services/ingest ./services/search ./services/workflow/internal/engine
+CONCURRENT := $(DELIVERY) ./pkg/nostr/client ./pkg/sdk/... \
+	$(patsubst %,./pkg/platform/%/...,bus commitlog lifecycle limit recent rpc) \
+	./services/ingest ./services/ingest/internal/chat/presence ./services/search ./services/workflow/internal/engine
 
-suite/race: go web-if-possible build nats-server gotestsum
+suite/race: go $(PROGRAMS) gotestsum
 	@$(call go_test,$(CONCURRENT),-tags integration $(RACE) -p 3 -shuffle=on)
-	@$(call go_test,./tools/e2e,$(RACE) -run '^Test(AccessMatrix_)?Split$$')
+	@$(if $(PACKAGES),,$(call go_test,./tools/e2e,$(RACE) -run '^Test(AccessMatrix_)?Split$$'))
 
-test-weekly: go web-if-possible build nats-server versitygw dex gotestsum ## Run all Go tests with -race, and smoke-test the benchmarks
-	@$(call go_test,./tools/e2e work,-tags integration $(RACE) -shuffle=on)
-	@tools/interop/run.sh all-in-one
-	@$(call go_test,./services/apiary ./services/search/internal/plan -sweep,-run KeepTheirKeys)
-	@$(MAKE) bench NAME=go ARGS=-short
-	@$(MAKE) loadgen NAME=smoke ARGS=
+# Each module must build outside the workspace. go list -export compiles without linking.
+suite/modules: go
+	@for m in $(MODULES); do GOWORK=off go -C $$m list -export ./... >/dev/null; done
 
-suite/interop: go web-if-possible build nats-server
-	@tools/interop/run.sh cluster
-
-suite/web: go web build nats-server
-	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium $(NPM) test -- $(SPECS)
-
-# test-all runs this suite only on request, because WebKitGTK needs Linux.
-suite/browsers: go web build nats-server
-	@firefox=$$(tools/setup/web.sh browsers) && FIREFOX=$$firefox xvfb-run -a -s '-screen 0 1600x1100x24' $(NPM) run test:browsers
-
-# The results go to the user's home directory, where CI finds them for PASSED.
-new-user: ## Run make test and make up as a user without root or Postgres (needs Linux and root)
-	@tools/setup/new-user.sh env GOTESTSUM_JSONFILE=../test.json make test
+suite/new-user:
+	@tools/setup/new-user.sh make test
 	@tools/setup/new-user.sh tools/setup/quickstart.sh
 
-conformance: $(if $(URL),go,build nats-server) ## Check the NIPs on both topologies, or on any relay (URL, ARGS)
-	@go run ./tools/conformance/cmd/conformance $(if $(URL),run $(ARGS) $(URL),local $(ARGS))
+suite/interop: go web-if-possible servers bin/cluster
+	@tools/interop/run.sh cluster
+	@tools/interop/run.sh all-in-one
 
-walkthrough: go ## Run the commands in the walkthrough and check their output
-	@$(MAKE) -s bin/apiary
+suite/web: go web servers bin/cluster
+	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium $(NPM) test -- $(SPECS)
+
+suite/browsers: go web servers bin/cluster
+	@firefox=$$(tools/setup/web.sh browsers) && FIREFOX=$$firefox xvfb-run -a -s '-screen 0 1600x1100x24' $(NPM) run test:browsers
+
+suite/walkthrough: go bin/apiary
 	@go run ./tools/check/walk --bin bin services/docs/getting-started/walkthrough.md
 	@go build -o bin/ ./tools/examples/echobot ./tools/examples/shellagent
 	@go run ./tools/check/walk --bin bin services/docs/getting-started/bot.md
 	@go run ./tools/check/walk --bin bin services/docs/how-to/git.md
 	@go run ./tools/check/walk --bin bin services/docs/getting-started/incident.md
+
+suite/bench:
+	@$(MAKE) bench NAME=history ARGS=-reduced
+	@$(MAKE) bench NAME=company ARGS=-reduced
+	@$(MAKE) bench NAME=go ARGS=-short
+	@$(MAKE) loadgen NAME=smoke ARGS=
+
+conformance: $(if $(URL),go,servers) ## Check the NIPs on both topologies, or on any relay (URL, ARGS)
+	@go run ./tools/conformance/cmd/conformance $(if $(URL),run $(ARGS) $(URL),local $(ARGS))
 
 chart-test: $(CHART_STAMP) ## Lint, render, validate and unit-test the Helm chart
 	@tools/setup/chart-test.sh
@@ -163,21 +184,22 @@ fuzz: go ## Run every fuzz target (FUZZTIME)
 	@tools/setup/fuzz.sh $(FUZZTIME)
 
 ##@ Develop
-.PHONY: fmt lint gen gen-api doc screenshots chart-golden kube-schemas tidy modules advisories ci clean
+.PHONY: fmt lint gen gen-api doc screenshots chart-golden kube-schemas schema-version tidy advisories clean
 
-fmt: $(TOOLS_STAMP) ## Format Go and protobuf
+fmt: $(TOOLS_STAMP) $(BUF) ## Format Go and protobuf
 	@golangci-lint fmt $(foreach m,$(filter-out proto,$(MODULES)),./$(m)/...)
 	@cd proto && buf format -w
 
-lint: $(TOOLS_STAMP) $(WEB_MODULES) ## Lint the protos, the web app and all Go modules
+lint: $(TOOLS_STAMP) $(BUF) $(WEB_MODULES) ## Lint the protos, the web app and all Go modules
 	@cd proto && buf format --diff --exit-code && buf lint
 	@if tag=$$(git describe --tags --abbrev=0 --match 'v[0-9]*' 2>/dev/null); then \
 		cd proto && buf breaking --against "../.git#tag=$$tag,subdir=proto"; fi
+	@for m in $(MODULES); do GOWORK=off go -C $$m mod tidy -diff; done
 	@$(NPM) run lint
 	@golangci-lint run $(foreach m,$(MODULES),./$(m)/...)
 	@golangci-lint run -c tools/check/access.golangci.yml $(foreach m,$(filter-out proto tools,$(MODULES)),./$(m)/...)
 
-gen: $(TOOLS_STAMP) ## Regenerate protobuf code, API files and reference pages
+gen: $(TOOLS_STAMP) $(BUF) ## Regenerate protobuf code, API files and reference pages
 	@cd proto && rm -rf gen && buf generate
 	@$(MAKE) gen-api doc
 
@@ -185,7 +207,7 @@ gen-api: $(API_MODULES) ## Regenerate the OpenAPI file, and the API types and ki
 	@go run ./tools/gen/genapi
 	@npm --silent --prefix tools/dev/openapi run generate
 
-doc: build ## Regenerate the reference pages and the chart's README and schema
+doc: services ## Regenerate the reference pages and the chart's README and schema
 	@go run ./tools/gen/gendoc --bin bin
 
 screenshots: go web ## Regenerate the documentation's screenshots from the demo (PORT; needs Chromium, an emoji font and pngquant)
@@ -201,13 +223,12 @@ kube-schemas: go ## Regenerate the Kubernetes schemas used by chart-test
 		go run ./tools/gen/kubeschema -swagger "$$dir/api/openapi-spec/swagger.json" -o tools/gen/kubeschema/schemas ConfigMap CronJob Deployment HorizontalPodAutoscaler \
 		Ingress Job Namespace NetworkPolicy PersistentVolumeClaim Pod PodDisruptionBudget ResourceQuota Role RoleBinding Secret Service ServiceAccount StatefulSet
 
+schema-version: go ## Raise the schema's version, after a change to a migration or a definition
+	@go test -vet=off ./pkg/model/schema -run TestVersion -update
+
 tidy: ## Tidy every module and the workspace
 	@go work sync
 	@for m in $(MODULES); do (cd $$m && GOWORK=off go mod tidy); done
-
-# go list -export compiles without linking.
-modules: ## Check that each module is tidy and builds outside the workspace
-	@export GOWORK=off; for m in $(MODULES); do go -C $$m list -export ./... >/dev/null; go -C $$m mod tidy -diff; done
 
 # govulncheck reports the Go advisories whose code Apiary calls. The npm projects are those that users receive.
 advisories: go ## Check the Go and npm dependencies for security advisories (needs the network)
@@ -216,14 +237,11 @@ advisories: go ## Check the Go and npm dependencies for security advisories (nee
 		for project in services/web deploy/agent; do npm --prefix $$project audit --omit=dev || status=1; done; \
 		exit $$status
 
-ci: ## Run what CI runs for every change (needs Linux and root)
-	@.ci/run
-
 clean: ## Remove build output
 	@rm -rf bin coverage.out $(dir $(WEB_BUNDLE))
 
 ##@ Release
-.PHONY: images agent-image release-check
+.PHONY: images agent-image lint-release
 
 ENGINE ?= $(shell docker version >/dev/null 2>&1 && echo docker || echo podman)
 # Without a registry, an image gets two names. Kubernetes looks for the first one on a node. The second one is
@@ -240,14 +258,14 @@ images: ## Build the container images with Docker or Podman (ENGINE, REGISTRY, T
 agent-image: ## Build only the image in which agents work (the same variables)
 	@$(MAKE) images ONLY=agent
 
-release-check: ## Lint the release configuration (needs goreleaser and actionlint)
+lint-release: ## Lint the release configuration (needs goreleaser and actionlint)
 	@goreleaser check
 	@actionlint
 
 include tools/measure.mk
 
 # The remaining targets install or build what the others need.
-.PHONY: go node web-if-possible tools nats-server gotestsum chart-tools versitygw dex FORCE
+.PHONY: go services servers node web-if-possible tools nats-server gotestsum chart-tools versitygw dex FORCE
 FORCE:
 
 go:
@@ -263,21 +281,30 @@ $(WEB_BUNDLE): $(WEB_MODULES) $(shell find services/web/src services/web/public 
 	@echo "building the web app"
 	@$(NPM) run build
 
-$(WEB_MODULES) $(API_MODULES): %/node_modules/.package-lock.json: %/package-lock.json | node
+$(WEB_MODULES) $(API_MODULES) $(BUF): %/node_modules/.package-lock.json: %/package-lock.json | node
 	@echo "installing the packages of $*"
 	@npm --silent --prefix $* ci --include=dev --no-audit --no-fund --loglevel=error
 
-bin/%: FORCE
+bin/%: FORCE | go
 	@mkdir -p bin
 	@[ -e $@ ] || echo "building $@ (the first time takes a few minutes)"
-	@go build $(FAST_TOOLS) -o $@ ./services/$*/cmd/$*
+	@go build $(FAST_TOOLS) -o $@ $(or $(wildcard ./services/$*/cmd/$*),./tools/$*)
+
+# One command links the binaries in parallel.
+services: go
+	@mkdir -p bin
+	@[ -e bin/gateway ] || echo "building the services (the first time takes a few minutes)"
+	@go build $(FAST_TOOLS) -o bin/ $(foreach s,$(SERVICES) apiary,./services/$(s)/cmd/$(s))
+
+# What a local cluster runs.
+servers: services nats-server
 
 tools: $(TOOLS_STAMP)
 
 # Builds a single pinned tool, so that running and testing do not require building the linters.
 define tool
 	@[ -e $(TOOLS_STAMP) ] || [ -e .bin/stamp-$@-$(TOOLS_SUM) ] || { mkdir -p .bin && echo "building the pinned $@ (once)" && \
-		GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin go -C tools/dev install $(1) && touch .bin/stamp-$@-$(TOOLS_SUM); }
+		GOWORK=off GOGC=400 GOBIN=$(CURDIR)/.bin go -C tools/dev install $(1) && touch .bin/stamp-$@-$(TOOLS_SUM); }
 endef
 nats-server: go
 	$(call tool,github.com/nats-io/nats-server/v2)
@@ -287,14 +314,14 @@ gotestsum: go
 $(TOOLS_STAMP): | go
 	@mkdir -p .bin && rm -f .bin/stamp-tools-*
 	@echo "building the pinned developer tools (once; several minutes)"
-	@GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin go -C tools/dev install tool
+	@GOWORK=off GOGC=400 GOBIN=$(CURDIR)/.bin go -C tools/dev install tool
 	@touch $@
 
 chart-tools: $(CHART_STAMP)
 $(CHART_STAMP): | go
 	@mkdir -p .bin && rm -f .bin/stamp-chart-tools-*
 	@echo "building the pinned chart tools (once; several minutes)"
-	@GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin go -C tools/dev/chart install tool
+	@GOWORK=off GOGC=400 GOBIN=$(CURDIR)/.bin go -C tools/dev/chart install tool
 	@touch $@
 
 # The S3 server for tests. It is not in tools/dev because of its many dependencies.
@@ -306,4 +333,4 @@ versitygw: go
 # The OpenID Connect provider for tests. They give it Postgres, so it does not need cgo for SQLite.
 dex: go
 	@[ -e .bin/stamp-dex-$(DEX_SUM) ] || { mkdir -p .bin && echo "building Dex (first run only)" && CGO_ENABLED=0 GOWORK=off \
-		GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin go -C tools/dev/dex install tool && touch .bin/stamp-dex-$(DEX_SUM); }
+		GOGC=400 GOBIN=$(CURDIR)/.bin go -C tools/dev/dex install tool && touch .bin/stamp-dex-$(DEX_SUM); }

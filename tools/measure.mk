@@ -28,31 +28,31 @@ build_base = mkdir -p bin/base && if [ -d '$(1)' ]; then cp $(addprefix '$(1)'/,
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && git archive '$(1)' | tar -x -C "$$dir" && \
 	go -C "$$dir" build -o $(CURDIR)/bin/base/ $(foreach s,$(2),./services/$(s)/cmd/$(s)); fi
 
-bench/compare: build khatru #: Write and query costs against another commit and other relays (BASE)
+bench/compare: bin/apiary bin/bench khatru #: Write and query costs against another commit and other relays (BASE)
 	@$(call build_base,$(or $(BASE),$(error BASE is required; example: make bench NAME=compare BASE=main)),apiary)
 	@taskset --cpu-list 1 bin/bench compare $(ARGS)
 
-bench/counts: build #: SQL statements and stored bytes of this build, in three minutes
+bench/counts: bin/apiary bin/bench #: SQL statements and stored bytes of this build, in three minutes
 	@bin/bench compare -only new -runs 0 -large 50000 -cpu -1 $(ARGS)
 
-bench/company: go web build nats-server #: Everyday operations with 100 members and with 10,000 (ARGS=-reduced, or -data DIR)
+bench/company: go web servers bin/bench #: Everyday operations with 100 members and with 10,000 (ARGS=-reduced, or -data DIR)
 	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium bin/bench company $(ARGS)
 
-bench/history: build #: Everyday reads in a company's first month and third year (ARGS=-reduced, or -data DIR; FROM upgrades a commit's data)
+bench/history: bin/apiary bin/bench #: Everyday reads in a company's first month and third year (ARGS=-reduced, or -data DIR; FROM upgrades a commit's data)
 	@$(if $(FROM),$(call build_base,$(FROM),apiary))
 	@bin/bench history $(if $(FROM),-from bin/base) $(ARGS)
 
-bench/cost: build nats-server #: What a person online costs (BASE is a commit, or a directory of binaries, to run at the same time)
+bench/cost: servers bin/bench #: What a person online costs (BASE is a commit, or a directory of binaries, to run at the same time)
 	@$(if $(BASE),$(call build_base,$(BASE),$(SERVICES) apiary))
 	@bin/bench cost $(if $(BASE),-base bin/base -people 1500) $(ARGS)
 
-bench/scaleout: build nats-server #: One company on 1, 2 and 4 replicas of every service
+bench/scaleout: servers bin/bench #: One company on 1, 2 and 4 replicas of every service
 	@bin/bench scaleout $(ARGS)
 
-bench/standby: build nats-server #: One community's writes with a synchronous standby (needs pgbouncer)
+bench/standby: servers bin/bench #: One community's writes with a synchronous standby (needs pgbouncer)
 	@bin/bench standby $(ARGS)
 
-bench/fanout: build peers #: Live delivery against khatru, rely and Centrifugo
+bench/fanout: bin/apiary bin/bench peers #: Live delivery against khatru, rely and Centrifugo
 	@command -v taskset >/dev/null || { echo "taskset is not on the PATH: install util-linux" >&2; exit 1; }
 	@taskset --cpu-list 1 bin/bench fanout $(ARGS)
 
@@ -60,59 +60,59 @@ bench/go: go #: The Go benchmarks (BENCHTIME; ARGS=-short uses small data sets)
 	@go run ./tools/pgtmp -- go test -vet=off -run '^$$' -bench . -benchtime=$(BENCHTIME) $(ARGS) \
 		$$(grep -rl --include='*_test.go' '^func Benchmark' $(MODULES) | xargs -n1 dirname | sort -u | sed 's|^|./|')
 
-chaos/delivery: build nats-server #: The default: kill, freeze and partition each process (SECONDS per scenario, ONLY)
+chaos/delivery: servers bin/chaos #: The default: kill, freeze and partition each process (SECONDS per scenario, ONLY)
 	@bin/chaos --bin bin --nats-server .bin/nats-server --seconds $(SECONDS) --only '$(ONLY)' $(ARGS)
 
-chaos/ha: build nats-server #: Failovers, a restore and a frozen writer (needs pgbouncer; ONLY)
+chaos/ha: servers bin/chaos #: Failovers, a restore and a frozen writer (needs pgbouncer; ONLY)
 	@bin/chaos --ha --bin bin --nats-server .bin/nats-server --gateways 2 --fanouts 2 --audits 1 --spares 0 --only '$(ONLY)' $(ARGS)
 
-chaos/stalls: build nats-server versitygw #: Freeze each dependency and fill the disk (needs root and pgbouncer; ONLY)
+chaos/stalls: servers bin/chaos versitygw #: Freeze each dependency and fill the disk (needs root and pgbouncer; ONLY)
 	@unshare --mount bin/chaos stalls --only '$(ONLY)'
 
-chaos/overload: go web build nats-server #: Cut the CPU by a third, kill a gateway, and offer four times the capacity (needs root and haproxy; ONLY=starved)
+chaos/overload: go web servers bin/chaos #: Cut the CPU by a third, kill a gateway, and offer four times the capacity (needs root and haproxy; ONLY=starved)
 	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium bin/chaos overload --only '$(ONLY)' $(ARGS)
 
-chaos/move: build nats-server #: Move a busy community between two clusters, and kill the move at each stage
+chaos/move: servers bin/chaos #: Move a busy community between two clusters, and kill the move at each stage
 	@bin/chaos move $(ARGS)
 
-chaos/upgrade: build nats-server #: Migrate, mix two builds, roll back and upgrade under load (FROM, SECONDS)
+chaos/upgrade: servers bin/chaos #: Migrate, mix two builds, roll back and upgrade under load (FROM, SECONDS)
 	@$(call build_base,$(or $(FROM),$(error FROM is required; example: make chaos NAME=upgrade FROM=HEAD~1)),$(SERVICES) apiary)
 	@bin/chaos --from bin/base --bin bin --nats-server .bin/nats-server --gateways 2 --fanouts 2 --spares 0 --seconds $(SECONDS) $(ARGS)
 
-chaos/tenants: build nats-server #: Abuse each feature while bystanders use them all (needs Linux; ONLY)
+chaos/tenants: servers bin/chaos #: Abuse each feature while bystanders use them all (needs Linux; ONLY)
 	@bin/chaos tenants --only '$(ONLY)' $(ARGS)
 
-chaos/hostile: build #: Send malformed frames, floods and a 1 GiB file while bystanders chat (needs Linux; ONLY)
+chaos/hostile: bin/apiary bin/chaos #: Send malformed frames, floods and a 1 GiB file while bystanders chat (needs Linux; ONLY)
 	@bin/chaos hostile --only '$(ONLY)' $(ARGS)
 
-chaos/import: build #: Kill and resume an import of events and one of a Slack export (needs Linux)
+chaos/import: bin/apiary bin/chaos #: Kill and resume an import of events and one of a Slack export (needs Linux)
 	@bin/chaos import $(ARGS)
 
-chaos/agents: build #: Fixes by four real programs, five toolchains, and attacks on credentials and the container (needs Linux, Docker or Podman, gitea, python3 and curl; ENGINE, ONLY)
+chaos/agents: bin/apiary bin/chaos #: Fixes by four real programs, five toolchains, and attacks on credentials and the container (needs Linux, Docker or Podman, gitea, python3 and curl; ENGINE, ONLY)
 	@$(MAKE) -s agent-image REGISTRY= TAG=dev ARGS=
 	@CGO_ENABLED=0 go build -o bin/ ./tools/examples/shellagent
 	@cp tools/chaos/internal/agentload/Dockerfile bin/ && printf '*\n!shellagent\n' >bin/.dockerignore
 	@$(ENGINE) build -t apiary/agent-toolchains:dev bin
 	@bin/chaos agents --sandbox $(ENGINE) --only '$(ONLY)' $(ARGS)
 
-chaos/workflow: build nats-server #: Kill a replica every 2 s during 500 workflow runs
+chaos/workflow: servers bin/chaos #: Kill a replica every 2 s during 500 workflow runs
 	@bin/chaos workflow $(ARGS)
 
-chaos/notify: build nats-server #: Kill replicas and remove members during 1,000 mentions
+chaos/notify: servers bin/chaos #: Kill replicas and remove members during 1,000 mentions
 	@bin/chaos notify $(ARGS)
 
-chaos/huddle: build nats-server #: Kill gateways and remove members in a huddle of 25 (SECONDS)
+chaos/huddle: servers bin/chaos #: Kill gateways and remove members in a huddle of 25 (SECONDS)
 	@bin/chaos huddle --seconds $(SECONDS) $(ARGS)
 
 chaos/audit: FORCE #: Kill, freeze and stop audit for over two minutes each
 	@$(MAKE) chaos/delivery SECONDS=130 ONLY=kill-audit,pause-audit,stop-audit
 
-chaos/alerts: build nats-server #: Dashboards and alerts under faults, and with each part starved (needs root, prometheus and pgbouncer; ONLY)
+chaos/alerts: servers bin/chaos #: Dashboards and alerts under faults, and with each part starved (needs root, prometheus and pgbouncer; ONLY)
 	@unshare --mount bin/chaos alerts --only '$(ONLY)'
 
 SCENARIOS := tools/loadgen/scenarios
 REPORTS   := .data/loadgen
-LOADGEN   := build nats-server bin/loadgen
+LOADGEN   := servers bin/loadgen
 # The arguments are the scenario and the name of its reports.
 run_scenario = mkdir -p $(REPORTS) && bin/loadgen local $(SCENARIOS)/$(1).toml \
 	--report $(REPORTS)/$(2).json --html $(REPORTS)/$(2).html $(ARGS)
@@ -137,9 +137,6 @@ loadgen/online: $(LOADGEN) #: How many people can be online: rises in steps, and
 
 loadgen/soak: $(LOADGEN) #: A mixed load for 30 minutes, with plots of the resource usage
 	@$(call run_scenario,soak,soak) --plots $(REPORTS)/soak
-
-bin/loadgen: go
-	@go build -o $@ ./tools/loadgen
 
 khatru: go
 	@GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin/peers go -C tools/peers install ./khatru

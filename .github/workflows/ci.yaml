@@ -9,7 +9,7 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     # .ci/run installs its dependencies, which requires root on Debian. Debian 13 has the chart's Postgres.
-    # The tests run Podman inside this container, and hide Postgres from a new user with a mount.
+    # The tests run Podman inside this container.
     container:
       image: golang:1.26-trixie
       options: --init --privileged --cgroupns=host --shm-size=1g
@@ -30,14 +30,9 @@ jobs:
             ~/.cache/apiary
           key: go-${{ hashFiles('**/go.sum') }}
           restore-keys: go-
-      - uses: actions/cache@v4
-        with:
-          path: /var/cache/apiary-new-user
-          key: new-user-${{ hashFiles('**/go.sum') }}
-          restore-keys: new-user-
       - run: .ci/run
 
-  release-check:
+  lint-release:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
@@ -48,4 +43,4 @@ jobs:
       - uses: goreleaser/goreleaser-action@v6
         with: {version: v2.11.2, install-only: true}
       - run: go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
-      - run: make release-check
+      - run: make lint-release

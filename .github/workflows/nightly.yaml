@@ -6,23 +6,16 @@ on:
 permissions: {contents: read}
 
 jobs:
-  # The checks that rarely find a fault which .ci/run does not.
+  # The suites of "make test-all", except the one that ci.yaml runs.
   suite:
     name: ${{ matrix.suite }}
     strategy:
       fail-fast: false
       matrix:
-        suite:
-          - test-all ONLY=go # at full size, including the property tests
-          - test-all ONLY=interop
-          - test-all ONLY=web
-          - test-all ONLY=browsers
-          - walkthrough
-          - bench NAME=company ARGS=-reduced
-          - new-user # from empty caches, because this workflow restores only root's
+        suite: [go, race, modules, new-user, interop, web, browsers, walkthrough, bench]
     uses: ./.github/workflows/suite.yaml
     with:
-      suite: ${{ matrix.suite }}
+      suite: test-all ONLY=${{ matrix.suite }}
 
   # Debian 12 has Postgres 15, which is the oldest supported version.
   oldest-postgres:

@@ -30,7 +30,7 @@ jobs:
           - bench NAME=history
           - bench NAME=cost
           - bench NAME=scaleout
-          - test-weekly
+          - test-all ONLY=race PACKAGES=work
     uses: ./.github/workflows/suite.yaml
     with:
       suite: ${{ matrix.suite }}

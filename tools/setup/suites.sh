@@ -16,7 +16,7 @@ for suite in ${*//,/ }; do
 		result=FAILED
 		status=1
 	fi
-	summary+=$(printf '\n%-8s %s %5d s' "$suite" "$result" "$((SECONDS - started))")
+	summary+=$(printf '\n%-12s %s %5d s' "$suite" "$result" "$((SECONDS - started))")
 done
 printf '\n== summary%s\n' "$summary"
 exit "$status"

@@ -1,5 +1,4 @@
-// Package codecheck enforces the rules that no linter has: what each binary may link, and one plain
-// statement per line. "make test" and "make lint" both run it.
+// Package codecheck enforces the rules that no linter has, such as what each binary may link.
 package codecheck
 
 import (
