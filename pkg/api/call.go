@@ -30,39 +30,43 @@ type Client interface {
 
 // Call performs the operation through c.
 func (op Operation[In, Out]) Call(ctx context.Context, c Client, in In) (out Out, err error) {
-	request, err := op.Encode(in)
-	if err != nil {
-		return out, fmt.Errorf("encode %s: %w", op.Pattern, err)
-	}
-	err = c.Send(ctx, request, &out)
+	err = op.Route.call(ctx, c, in, &out)
 	return out, err
 }
 
-// Encode returns the request for an input. It fails if a path parameter is empty, which would select
-// another route.
-func (op Operation[In, Out]) Encode(in In) (r Request, err error) {
-	r = Request{Route: op.Route, Path: op.Path()}
+func (r *Route) call(ctx context.Context, c Client, in, out any) error {
+	request, err := r.Encode(in)
+	if err != nil {
+		return fmt.Errorf("encode %s: %w", r.Pattern, err)
+	}
+	return c.Send(ctx, request, out)
+}
+
+// Encode returns the request for an input, which must be of type r.In. It fails if a path parameter is empty,
+// which would select another route.
+func (r *Route) Encode(in any) (request Request, err error) {
+	request = Request{Route: r, Path: r.Path()}
 	query := url.Values{}
-	for _, p := range op.params {
+	for _, p := range r.params {
 		values, err := p.format(reflect.ValueOf(in))
 		switch {
 		case err != nil:
-			return r, err
+			return request, err
 		case p.InPath && values[0] == "":
-			return r, fmt.Errorf("%s is required", p.Name)
+			return request, fmt.Errorf("%s is required", p.Name)
 		case p.InPath:
-			r.Path = strings.Replace(r.Path, "{"+p.Name+"}", url.PathEscape(values[0]), 1)
+			request.Path = strings.Replace(request.Path, "{"+p.Name+"}", url.PathEscape(values[0]), 1)
 		case len(values) > 0:
 			query[p.Name] = values
 		}
 	}
 	if len(query) > 0 {
-		r.Path += "?" + query.Encode()
+		request.Path += "?" + query.Encode()
 	}
-	if verbatim, ok := any(in).(interface{ Bytes() []byte }); ok {
-		r.Body = verbatim.Bytes()
-	} else if op.hasBody {
-		r.Body, err = json.Marshal(in)
+	if verbatim, ok := in.(interface{ Bytes() []byte }); ok {
+		request.Body = verbatim.Bytes()
+	} else if r.hasBody {
+		request.Body, err = json.Marshal(in)
 	}
-	return r, err
+	return request, err
 }

@@ -87,8 +87,8 @@ const maxOperatorBody = maxSettingsBody
 
 func operate[In, Out any](pattern string) Operation[In, Out] {
 	op := define[In, Out](Route{Pattern: pattern, Service: Ingest, Caller: Operator})
-	if op.hasBody {
-		op.MaxBody = maxOperatorBody
+	if op.Route.hasBody {
+		op.Route.MaxBody = maxOperatorBody
 	}
 	return op
 }

@@ -138,7 +138,10 @@ func (r *Route) Params() []Param { return r.params }
 func (r *Route) HasBody() bool { return r.hasBody }
 
 // Operation is a route that takes In and responds with Out as JSON.
-type Operation[In, Out any] struct{ *Route }
+//
+// Go compiles its methods again for each operation, in each package that imports this one. Add methods to
+// Route instead.
+type Operation[In, Out any] struct{ Route *Route }
 
 // routes is complete once the package is initialized.
 var routes []*Route

@@ -91,21 +91,21 @@ func TestParams_FormatWhatTheyParse(t *testing.T) {
 
 func TestEncode_SeparatesPathQueryAndBody(t *testing.T) {
 	id := uuid.UUID{1}
-	secret, err := SetSecret.Encode(SecretValue{SecretRef: SecretRef{Workflow: id, Name: "../a?b"}, Value: "v"})
+	secret, err := SetSecret.Route.Encode(SecretValue{SecretRef: SecretRef{Workflow: id, Name: "../a?b"}, Value: "v"})
 	require.NoError(t, err)
 	require.Equal(t, "/workflows/"+id.String()+"/secrets/..%2Fa%3Fb", secret.Path)
 	require.JSONEq(t, `{"origin":"","value":"v"}`, string(secret.Body))
 
-	audit, err := ListAuditEntries.Encode(AuditQuery{To: new(int64(0)), Action: "a&b"})
+	audit, err := ListAuditEntries.Route.Encode(AuditQuery{To: new(int64(0)), Action: "a&b"})
 	require.NoError(t, err)
 	require.Equal(t, "/audit/entries?action=a%26b&to=0", audit.Path, "only a pointer sends a zero")
 	require.Nil(t, audit.Body)
 
-	event, err := PublishEvent.Encode(RawEvent(`{ "content": "<" }`))
+	event, err := PublishEvent.Route.Encode(RawEvent(`{ "content": "<" }`))
 	require.NoError(t, err)
 	require.Equal(t, []byte(`{ "content": "<" }`), event.Body) //nolint:testifylint // the exact bytes matter
 
-	_, err = RevokeInvite.Encode(InviteRef{})
+	_, err = RevokeInvite.Route.Encode(InviteRef{})
 	require.ErrorContains(t, err, "id is required")
 }
 

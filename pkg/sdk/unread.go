@@ -21,7 +21,7 @@ type TimelinePage struct {
 // Timeline returns a page of a channel or thread in arrival order, which is the order of read
 // positions. It returns ErrNotFound if the channel or the anchor is missing or hidden.
 func (c *Client) Timeline(ctx context.Context, request api.HistoryRequest) (page TimelinePage, err error) {
-	encoded, err := api.GetHistory.Encode(request)
+	encoded, err := api.GetHistory.Route.Encode(request)
 	if err == nil {
 		err = c.Send(ctx, encoded, &page)
 	}

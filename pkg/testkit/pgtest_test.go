@@ -7,6 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -16,7 +17,7 @@ func TestNew_MigratedAndIsolated(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			pool := pgtest.New(t)
-			require.NoError(t, postgres.CheckSchema(t.Context(), pool))
+			require.NoError(t, migrate.CheckSchema(t.Context(), pool))
 			var others int
 			require.NoError(t, pool.QueryRow(t.Context(), `SELECT count(*) FROM ingest.communities`).Scan(&others))
 			require.Zero(t, others)
@@ -47,8 +48,8 @@ func TestEmpty_HasNoSchema(t *testing.T) {
 	pool, err := postgres.NewPool(t.Context(), cfg, postgres.PoolOptions{})
 	require.NoError(t, err)
 	defer pool.Close()
-	version, err := postgres.SchemaVersion(t.Context(), pool)
+	version, err := migrate.SchemaVersion(t.Context(), pool)
 	require.NoError(t, err)
 	require.Zero(t, version)
-	require.ErrorIs(t, postgres.CheckSchema(t.Context(), pool), postgres.ErrSchemaBehind)
+	require.ErrorIs(t, migrate.CheckSchema(t.Context(), pool), migrate.ErrSchemaBehind)
 }

@@ -113,7 +113,7 @@ func (f *fixture) entries(community tenant.ID, query string) (all []auditlog.Ent
 	params, err := url.ParseQuery(query)
 	require.NoError(f.t, err)
 	var in api.AuditQuery
-	for _, p := range api.ListAuditEntries.Params() {
+	for _, p := range api.ListAuditEntries.Route.Params() {
 		require.NoError(f.t, p.Set(&in, params[p.Name]))
 		params.Del(p.Name)
 	}

@@ -12,7 +12,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
-	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc/nostrpb"
@@ -200,47 +199,37 @@ func checkSearch(ctx context.Context, t *rapid.T, s *Service, r access.Reader, f
 	require.ElementsMatch(t, want, got, "by offset")
 }
 
-// Page by page, filters and searches return what the model does. That holds whether a budget stops them or not,
-// and while an upgrade has yet to build its indexes.
+// Page by page, filters and searches return what the model does. That holds whether a budget stops them or not.
 func TestHistory_AgreesWithModel(t *testing.T) {
-	for _, name := range []string{"with all indexes", "during an upgrade"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			generous, db := newService(t, testConfig())
-			if name == "during an upgrade" {
-				for _, index := range schema.Indexes() {
-					db.Exec(t, "DROP INDEX "+index.Schema+"."+index.Name)
-				}
-			}
-			tight, err := New(testConfig(), Deps{DB: generous.db, Now: generous.now})
-			require.NoError(t, err)
-			tight.store.Budget = 600
-			tight.textBudget = plan.Step{Cost: firstStepCost, Segments: 9}
-			m := oldCommunity(2500)
-			r := m.storeIndexed(t, generous, db)
-			rapid.Check(t, func(rt *rapid.T) {
-				s := rapid.SampledFrom([]*Service{generous, tight}).Draw(rt, "service")
-				r.Keys = []nostr.PubKey{rapid.SampledFrom([]nostr.PubKey{guest, member, bot}).Draw(rt, "reader")}
-				f := drawOldFilter(rt)
-				want := m.expected(f, r, len(m.events))
-				size := min(len(want)/rapid.IntRange(1, 6).Draw(rt, "pages")+1, s.cfg.MaxLimit)
-				require.Equal(rt, want, readAll(t.Context(), rt, s, r, *f, size))
-				if n, err := s.count(t.Context(), r, []*nostr.Filter{f}); s == generous || !store.IsIncomplete(err) {
-					require.NoError(rt, err)
-					require.Len(rt, want, n)
-				}
+	t.Parallel()
+	generous, db := newService(t, testConfig())
+	tight, err := New(testConfig(), Deps{DB: generous.db, Now: generous.now})
+	require.NoError(t, err)
+	tight.store.Budget = 600
+	tight.textBudget = plan.Step{Cost: firstStepCost, Segments: 9}
+	m := oldCommunity(2500)
+	r := m.storeIndexed(t, generous, db)
+	rapid.Check(t, func(rt *rapid.T) {
+		s := rapid.SampledFrom([]*Service{generous, tight}).Draw(rt, "service")
+		r.Keys = []nostr.PubKey{rapid.SampledFrom([]nostr.PubKey{guest, member, bot}).Draw(rt, "reader")}
+		f := drawOldFilter(rt)
+		want := m.expected(f, r, len(m.events))
+		size := min(len(want)/rapid.IntRange(1, 6).Draw(rt, "pages")+1, s.cfg.MaxLimit)
+		require.Equal(rt, want, readAll(t.Context(), rt, s, r, *f, size))
+		if n, err := s.count(t.Context(), r, []*nostr.Filter{f}); s == generous || !store.IsIncomplete(err) {
+			require.NoError(rt, err)
+			require.Len(rt, want, n)
+		}
 
-				query, groups := drawQuery(rt)
-				matching := *m
-				matching.events = slices.DeleteFunc(slices.Clone(m.events), func(e *nostr.Event) bool {
-					return !fulltext.IsIndexed(e.Kind) || !matchesQuery(e, groups)
-				})
-				want = matching.expected(f, r, len(m.events))
-				f.Search = query
-				checkSearch(t.Context(), rt, s, r, *f, want)
-			})
+		query, groups := drawQuery(rt)
+		matching := *m
+		matching.events = slices.DeleteFunc(slices.Clone(m.events), func(e *nostr.Event) bool {
+			return !fulltext.IsIndexed(e.Kind) || !matchesQuery(e, groups)
 		})
-	}
+		want = matching.expected(f, r, len(m.events))
+		f.Search = query
+		checkSearch(t.Context(), rt, s, r, *f, want)
+	})
 }
 
 // The events of other channels do not use up the budget of a guest, or of a member who cannot read them.

@@ -22,7 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
-	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc/querymux"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -160,7 +160,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 		if err == nil {
 			break
 		}
-		if (errors.Is(err, postgres.ErrSchemaBehind) || errors.Is(err, postgres.ErrSchemaTooOld)) && !logged {
+		if (errors.Is(err, migrate.ErrSchemaBehind) || errors.Is(err, migrate.ErrSchemaTooOld)) && !logged {
 			logged = true
 			s.log.LogAttrs(ctx, slog.LevelError, "database schema is out of date", slog.Any(telemetry.KeyError, err))
 		}
@@ -179,7 +179,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 func (s *Service) checkSchema(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.AcquireTimeout+s.cfg.QueryTimeout)
 	defer cancel()
-	return postgres.CheckSchema(ctx, s.db)
+	return migrate.CheckSchema(ctx, s.db)
 }
 
 // Drain rejects new requests and blocks until in-flight requests finish or ctx is done.

@@ -74,9 +74,9 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 			"{id}", id, "{run}", run.ID, "{name}", "TOKEN")
 		method, path, _ := strings.Cut(values.Replace(tt.pattern), " ")
 		body := map[string]string{
-			api.TriggerWorkflow.Pattern: `{"value":"hunter2"}`,
-			api.SetSecret.Pattern:       `{"origin":"https://a.test","value":"hunter2"}`,
-			api.CreateWebhook.Pattern:   `{"channel":"ops","name":"Alerts"}`,
+			api.TriggerWorkflow.Pattern:     `{"value":"hunter2"}`,
+			api.SetSecret.Route.Pattern:     `{"origin":"https://a.test","value":"hunter2"}`,
+			api.CreateWebhook.Route.Pattern: `{"channel":"ops","name":"Alerts"}`,
 		}[tt.pattern]
 		r := httptest.NewRequestWithContext(t.Context(), method, path, strings.NewReader(body))
 		r.Header.Set("Apiary-Caller", string(caller))

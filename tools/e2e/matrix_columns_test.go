@@ -206,7 +206,7 @@ func (s *scene) ban() { s.command(s.owner, nostr.KindBan, pTag(s.key("person")))
 
 func (s *scene) offboard() {
 	body := `{"pubkeys":["` + nostrtest.PubKey(s.key("person")).String() + `"]}`
-	require.True(s, s.targetOwner().can(http.MethodPost, api.Offboard.Path(), body), s.lastResponse)
+	require.True(s, s.targetOwner().can(http.MethodPost, api.Offboard.Route.Path(), body), s.lastResponse)
 }
 
 // replaceKey transfers the person's access to a new key.

@@ -72,7 +72,7 @@ func (s *scene) holders() []*holder {
 		s.newHolder(fullToken, s.target, client.Config{Key: key, Token: s.issueToken(all)}),
 	}
 	if s.withSession {
-		s.session = s.issue(api.StartSession.Path(), api.SessionRequest{Name: "matrix"})
+		s.session = s.issue(api.StartSession.Route.Path(), api.SessionRequest{Name: "matrix"})
 		holders = append(holders, s.newHolder(browser, s.target, client.Config{Key: key, Token: s.session.Secret}))
 	}
 	if s.joins { // a token can name only channels that its issuer can read
@@ -95,7 +95,7 @@ func (s *scene) targetOwner() *holder {
 }
 
 func (s *scene) issueToken(grant api.Grant) string {
-	return s.issue(api.CreateToken.Path(), api.TokenRequest{Name: "matrix", Grant: grant}).Secret
+	return s.issue(api.CreateToken.Route.Path(), api.TokenRequest{Name: "matrix", Grant: grant}).Secret
 }
 
 // issue creates a credential of the person.

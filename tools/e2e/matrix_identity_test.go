@@ -9,18 +9,18 @@ import (
 )
 
 var identityRows = []row{
-	routeRow(api.Offboard.Pattern, "", `{"dry_run":true,"pubkeys":["`+strings.Repeat("a", 64)+`"]}`, moderate, ""),
-	routeRow(api.ListTransfers.Pattern, "", "", moderate, ""),
+	routeRow(api.Offboard.Route.Pattern, "", `{"dry_run":true,"pubkeys":["`+strings.Repeat("a", 64)+`"]}`, moderate, ""),
+	routeRow(api.ListTransfers.Route.Pattern, "", "", moderate, ""),
 	{
-		name: "withdraw an approval", covers: []string{api.WithdrawTransfer.Pattern}, needs: moderate,
+		name: "withdraw an approval", covers: []string{api.WithdrawTransfer.Route.Pattern}, needs: moderate,
 		try: func(h *holder) bool { return h.can(http.MethodDelete, "/api/transfers/"+strings.Repeat("a", 64), "") },
 	},
 	{
 		// TestHostedAgents checks whose names a limited credential gets.
-		name: "look up names", covers: []string{api.LookUpNames.Pattern}, scope: api.ScopeMessagesRead, limitable: true,
-		try: func(h *holder) bool { return h.can(http.MethodPost, api.LookUpNames.Path(), `{"pubkeys":[]}`) },
+		name: "look up names", covers: []string{api.LookUpNames.Route.Pattern}, scope: api.ScopeMessagesRead, limitable: true,
+		try: func(h *holder) bool { return h.can(http.MethodPost, api.LookUpNames.Route.Path(), `{"pubkeys":[]}`) },
 	},
-	{name: "delete the account", covers: []string{api.DeleteAccount.Pattern}, try: (*holder).mayDeleteAccount},
+	{name: "delete the account", covers: []string{api.DeleteAccount.Route.Pattern}, try: (*holder).mayDeleteAccount},
 	// No holder is an owner, so testLegalHold tries both changes with every role, under a real hold.
 	settingRow("place a legal hold", `{"legal_hold":true}`, own),
 	settingRow("let an owner transfer alone", `{"allow_lone_transfer":true}`, operate),
@@ -37,5 +37,5 @@ func (h *holder) mayDeleteAccount() bool {
 		UPDATE ingest.communities SET legal_hold = %t WHERE id = @community`
 	target.count(fmt.Sprintf(setHold, true))
 	defer target.count(fmt.Sprintf(setHold, false))
-	return h.sees("keeps its records", http.MethodDelete, api.DeleteAccount.Path(), "")
+	return h.sees("keeps its records", http.MethodDelete, api.DeleteAccount.Route.Path(), "")
 }

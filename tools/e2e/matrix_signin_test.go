@@ -15,12 +15,12 @@ import (
 )
 
 var signInRows = []row{
-	routeRow(api.StartSession.Pattern, "", `{"name":"matrix"}`, holdKey, ""),
-	routeRow(api.RevokeTokens.Pattern, "?issuer="+nostrtest.PubKey("nobody").String(), "", moderate, ""),
-	routeRow(api.ListDelegations.Pattern, "", "", enter, ""),
+	routeRow(api.StartSession.Route.Pattern, "", `{"name":"matrix"}`, holdKey, ""),
+	routeRow(api.RevokeTokens.Route.Pattern, "?issuer="+nostrtest.PubKey("nobody").String(), "", moderate, ""),
+	routeRow(api.ListDelegations.Route.Pattern, "", "", enter, ""),
 	{
 		// TestDelegations checks whose delegations a member can keep.
-		name: "ask to keep a delegation", covers: []string{api.KeepDelegation.Pattern}, needs: enter,
+		name: "ask to keep a delegation", covers: []string{api.KeepDelegation.Route.Pattern}, needs: enter,
 		try: func(h *holder) bool {
 			return h.sees("none of your sessions", http.MethodPut, "/api/delegations/token/0", "")
 		},
@@ -28,11 +28,11 @@ var signInRows = []row{
 	loginRow(api.GetLogin.Route, ""),
 	loginRow(api.ApproveLogin.Route, "{}"),
 	loginRow(api.DenyLogin.Route, ""),
-	routeRow("GET "+api.ListPeople.Path(), "", "", moderate, ""),
+	routeRow("GET "+api.ListPeople.Route.Path(), "", "", moderate, ""),
 	{
-		name: "read the sign-in settings", covers: []string{"GET " + api.GetProvider.Path()}, needs: moderate,
+		name: "read the sign-in settings", covers: []string{"GET " + api.GetProvider.Route.Path()}, needs: moderate,
 		try: func(h *holder) bool {
-			response, ok := h.call(http.MethodGet, api.GetProvider.Path(), "")
+			response, ok := h.call(http.MethodGet, api.GetProvider.Route.Path(), "")
 			return ok || strings.Contains(response, "has no company sign-in")
 		},
 	},

@@ -117,7 +117,7 @@ type column struct {
 
 func TestAccessMatrix_AllInOne(t *testing.T) {
 	if testing.Short() {
-		t.Skip("repeats TestAccessMatrix_Split; run make test-weekly")
+		t.Skip("repeats TestAccessMatrix_Split; run make test-all")
 	}
 	t.Parallel()
 	runMatrix(t, e2e.AllInOne(t, matrixConfig))

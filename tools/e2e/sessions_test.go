@@ -223,7 +223,7 @@ func keepsKeyOnRelay(co *company) {
 	once := co.key("once")
 	var response json.RawMessage
 	finish := co.begin(once, false, "ada")
-	require.NoError(co, co.call(once, http.MethodPost, api.FinishSignIn.Path(), finish, &response))
+	require.NoError(co, co.call(once, http.MethodPost, api.FinishSignIn.Route.Path(), finish, &response))
 
 	ada := co.session("ada", "laptop")
 	_, err := co.export(ada.Client)

@@ -15,7 +15,7 @@ import (
 
 func (co *company) people() []api.Person {
 	var page api.People
-	require.NoError(co, co.call(co.owner, http.MethodGet, api.ListPeople.Path(), nil, &page))
+	require.NoError(co, co.call(co.owner, http.MethodGet, api.ListPeople.Route.Path(), nil, &page))
 	return page.People
 }
 
@@ -87,7 +87,9 @@ func followsGroups(co *company) {
 	setGroups("partners")
 	require.Equal(co, "guest", co.mustLink(key, "ada").Role)
 
-	isAdmin := func() bool { return co.call(key, http.MethodGet, api.ListPeople.Path(), nil, &api.People{}) == nil }
+	isAdmin := func() bool {
+		return co.call(key, http.MethodGet, api.ListPeople.Route.Path(), nil, &api.People{}) == nil
+	}
 	setGroups("staff", "it")
 	co.renew()
 	co.await(isAdmin)
@@ -153,7 +155,7 @@ func requiresSignIn(co *company) {
 	co.c.SetAccess(co, co.host, api.AccessOpen)
 	settings := co.provider.Settings()
 	settings.Required = true
-	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Path(), settings, nil), "only a closed")
+	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Route.Path(), settings, nil), "only a closed")
 }
 
 func endsAccessWhenRefused(co *company) {
@@ -242,7 +244,7 @@ func obeysLogout(co *company) {
 func keepsFormerStaffOut(co *company) {
 	current, former := co.signIn("current"), co.signIn("former")
 	require.Equal(co, http.StatusOK, co.logOut(co.provider.LogoutToken(oidctest.Claims{"sub": "former"})))
-	require.NoError(co, co.call(co.owner, http.MethodDelete, api.GetProvider.Path(), nil, &struct{}{}))
+	require.NoError(co, co.call(co.owner, http.MethodDelete, api.GetProvider.Route.Path(), nil, &struct{}{}))
 	require.NoError(co, co.enter(current))
 	require.ErrorContains(co, co.enter(former), "you are banned")
 

@@ -101,7 +101,7 @@ func redirectsOnlyToClients(co *company) {
 	require.Equal(co, "../../#/sign-in?code=c&state=8000.s",
 		location("code=c&state=8000.s&redirect_uri=https://evil.example&host=evil.example"))
 	redirected := map[string]string{"redirect_uri": "//evil.example"}
-	err := co.call(co.owner, http.MethodPost, api.StartSignIn.Path(), redirected, nil)
+	err := co.call(co.owner, http.MethodPost, api.StartSignIn.Route.Path(), redirected, nil)
 	require.ErrorContains(co, err, "unknown field")
 }
 
@@ -110,11 +110,11 @@ func letsOnlyOwnersConfigure(co *company) {
 	co.provider.SetAccount("admin", oidctest.Claims{"groups": "it"})
 	admin := co.signIn("admin")
 	var saved api.Provider
-	require.NoError(co, co.call(admin, http.MethodGet, api.GetProvider.Path(), nil, &saved))
+	require.NoError(co, co.call(admin, http.MethodGet, api.GetProvider.Route.Path(), nil, &saved))
 	require.Empty(co, saved.ClientSecret)
 	require.Equal(co, co.owner.PubKey(), saved.ExemptKey)
-	require.ErrorContains(co, co.call(admin, http.MethodPut, api.GetProvider.Path(), saved, nil), "only an owner")
-	require.ErrorContains(co, co.call(admin, http.MethodDelete, api.GetProvider.Path(), nil, nil), "only an owner")
+	require.ErrorContains(co, co.call(admin, http.MethodPut, api.GetProvider.Route.Path(), saved, nil), "only an owner")
+	require.ErrorContains(co, co.call(admin, http.MethodDelete, api.GetProvider.Route.Path(), nil, nil), "only an owner")
 
 	// The operator has allowed only 127.0.0.1.
 	const internal = "internal address"
@@ -125,10 +125,10 @@ func letsOnlyOwnersConfigure(co *company) {
 	} {
 		changed := saved
 		changed.Issuer = issuer
-		require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Path(), changed, nil), want, issuer)
+		require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Route.Path(), changed, nil), want, issuer)
 	}
 	saved.ExemptKey = admin.PubKey()
-	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Path(), saved, nil), "exempt_key must be")
+	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Route.Path(), saved, nil), "exempt_key must be")
 }
 
 // The owner connects a provider of their own, in which they can sign in as anyone.

@@ -73,7 +73,7 @@ func (co *company) configure(change func(*api.Provider)) {
 	co.Helper()
 	settings := co.provider.Settings()
 	change(&settings)
-	require.NoError(co, co.call(co.owner, http.MethodPut, api.GetProvider.Path(), settings, &api.Provider{}))
+	require.NoError(co, co.call(co.owner, http.MethodPut, api.GetProvider.Route.Path(), settings, &api.Provider{}))
 }
 
 // begin starts a sign-in with key, and returns the request that finishes it as subject.
@@ -89,7 +89,7 @@ func (co *company) begin(key *nostr.SecretKey, link bool, subject string) api.Si
 }
 
 func (co *company) finish(key *nostr.SecretKey, request api.SignInFinish) (result api.SignInFinished, err error) {
-	err = co.call(key, http.MethodPost, api.FinishSignIn.Path(), request, &result)
+	err = co.call(key, http.MethodPost, api.FinishSignIn.Route.Path(), request, &result)
 	return result, err
 }
 

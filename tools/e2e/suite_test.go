@@ -25,7 +25,7 @@ var serialCases = []string{
 
 func TestAllInOne(t *testing.T) {
 	if testing.Short() {
-		t.Skip("repeats TestSplit; run make test-weekly")
+		t.Skip("repeats TestSplit; run make test-all")
 	}
 	t.Parallel()
 	suite(t, e2e.AllInOne(t))

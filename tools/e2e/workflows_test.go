@@ -25,7 +25,7 @@ var allowLoopbackWebhooks = e2e.Configure(func(c *apiary.Config) { c.Workflow.We
 
 func TestWorkflows_AllInOne(t *testing.T) {
 	if testing.Short() {
-		t.Skip("repeats TestWorkflows_Split; run make test-weekly")
+		t.Skip("repeats TestWorkflows_Split; run make test-all")
 	}
 	t.Parallel()
 	workflowSuite(t, e2e.AllInOne(t, allowLoopbackWebhooks))

@@ -1,16 +1,15 @@
-// Package schema holds Apiary's Postgres schema, which postgres.Migrate applies (ADR 150). It has
-// four parts, in this order:
+// Package schema holds Apiary's Postgres schema, which migrate.Up applies (ADR 150). It has
+// three parts, in this order:
 //
-//   - baseline/ has the tables of release 0.5.0, in one file per schema. Edit only its comments.
+//   - baseline/ has the tables of release 0.6.0, in one file per schema. Edit only its comments.
 //   - migrations/ has the later changes to tables. Never edit a released migration; add a new one.
 //     There are no Down sections, because the way back is a backup.
 //   - definitions/ has the current text of each function, view and trigger. Edit it in place.
-//   - indexes/ has the later indexes on the largest tables, which are built while the services run.
 //
 // The definitions are applied as the last migration, NNNNN_definitions.sum, whose number is the
 // schema's version. After changing a definition or adding a migration, renumber it with
 //
-//	go test ./pkg/model/schema -run TestVersion -update
+//	make schema-version
 //
 // List each new table in tables.go. services/docs/extending.md has the rules that keep the previous
 // release working.
@@ -29,19 +28,13 @@ import (
 
 const (
 	// BaselineVersion is the schema version of BaselineRelease. Older databases and backups are refused.
-	BaselineVersion = 243
+	BaselineVersion = 329
 	// BaselineRelease names, for error messages, the release through which older data must be upgraded.
-	BaselineRelease = "Apiary 0.5.0 (commit fe519dc1)"
+	BaselineRelease = "Apiary 0.6.0 (commit a286d09b)"
 )
 
-//go:embed baseline definitions indexes migrations
+//go:embed baseline definitions migrations
 var files embed.FS
-
-// Unconverted is a query for the data of BaselineVersion that BaselineRelease was still converting in
-// the background. postgres.CheckConverted runs it.
-//
-//go:embed unconverted.sql
-var Unconverted string
 
 // must unwraps a result that depends only on the embedded files, and so cannot fail once it has been tested.
 func must[T any](value T, err error) T {

@@ -37,7 +37,7 @@ func TestVersion_RisesWithEveryChange(t *testing.T) {
 	if slices.Equal(sums, []string{last}) && string(got) == want {
 		return
 	}
-	require.True(t, *update, "the schema has changed; run: go test ./pkg/model/schema -run TestVersion -update")
+	require.True(t, *update, "the schema has changed; run: make schema-version")
 
 	digits, _, _ := strings.Cut(filepath.Base(last), "_")
 	version, err := strconv.Atoi(digits)

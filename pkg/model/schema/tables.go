@@ -178,7 +178,6 @@ var tables = []Table{
 	{Name: "search.documents", NoBackup: rebuilt, NoPurge: byService},
 	{Name: "search.names", NoBackup: rebuilt, NoPurge: withParent},
 	{Name: "search.deletions", NoBackup: rebuilt, NoPurge: "search consumes the rows"},
-	{Name: "search.backlog", NoBackup: rebuilt, NoPurge: "nothing adds rows"},
 	{Name: "search.rebuilds", NoBackup: rebuilt, NoPurge: "search consumes the rows"},
 
 	// Audit.

@@ -2,8 +2,10 @@ package schema_test
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,44 +14,41 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/model/schema"
-	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-var release = flag.Bool("release", false, "record the current schema as that of the latest release")
+var release = flag.String("release", "", "record the current schema as that of this release, such as 0.7.0")
 
 // Dumps of new databases.
 const (
 	// releasedFile is from the latest release.
-	releasedFile = "testdata/released.sql"
+	releasedFile = "testdata/0.6.0.sql"
 	// baselineFile is from schema.BaselineRelease, the oldest release that an upgrade can start from.
-	baselineFile = "testdata/baseline.sql"
+	baselineFile = "testdata/0.6.0.sql"
 )
 
-const releasedHead = `-- A new database of the latest release, from pg_dump. Do not edit.
--- To replace it at a release, see .github/CONTRIBUTING.md.
-
-`
+const dumpHead = "-- A new database of release %s, from pg_dump. Do not edit.\n\n"
 
 // It fails if a change reaches only new databases: an edit to the baseline or to a released migration, or a
 // definition or grant that is deleted without a DROP or a REVOKE.
 func TestUpgrade_GivesTheSchemaOfANewDatabase(t *testing.T) {
-	if *release {
+	if *release != "" {
 		recordRelease(t)
 	}
 	t.Parallel()
 	// Loading a dump removes some parentheses, so both sides must have been through one.
 	normalize := func(url string) string { return dump(t, load(t, dump(t, url, "--schema-only")), "--schema-only") }
 	want := normalize(pgtest.URL(t))
-	for _, file := range []string{baselineFile, releasedFile} {
+	for _, file := range slices.Compact([]string{baselineFile, releasedFile}) {
 		upgraded := loadFile(t, file)
-		require.NoError(t, postgres.Migrate(t.Context(), upgraded), file)
+		require.NoError(t, migrate.Up(t.Context(), upgraded), file)
 		require.Equal(t, want, normalize(upgraded), file)
 	}
 }
 
-// recordRelease rewrites releasedFile. A dump loads into later major versions, but not always into earlier ones,
+// recordRelease writes a new dump. A dump loads into later major versions, but not always into earlier ones,
 // so it must come from the oldest supported version.
 func recordRelease(t *testing.T) {
 	t.Helper()
@@ -57,11 +56,11 @@ func recordRelease(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, local.MinMajor, installed[0].Major,
 		"put the bin directory of PostgreSQL %d first on the PATH", local.MinMajor)
-	require.NoError(t, os.WriteFile(releasedFile, []byte(releasedHead+dump(t, pgtest.URL(t), "--inserts")), 0o644))
+	script := fmt.Sprintf(dumpHead, *release) + dump(t, pgtest.URL(t), "--inserts")
+	require.NoError(t, os.WriteFile("testdata/"+*release+".sql", []byte(script), 0o644))
 }
 
-// usedRelay adds a community whose data 0.5.0 has converted. Search has read the first two events. Both
-// canvases are still in its backlog, as they are for a moment on a busy relay.
+// usedRelay adds a community. Search has read its first two events.
 const usedRelay = `
 INSERT INTO ingest.communities (name, declared) VALUES ('Old', '{name}');
 INSERT INTO ingest.community_hosts VALUES ('old.example', 1);
@@ -100,46 +99,40 @@ GROUP BY table_schema, table_name`)
 		require.NotEmpty(t, before[query], query)
 	}
 
-	require.NoError(t, postgres.Migrate(t.Context(), url))
-	require.NoError(t, postgres.CheckSchema(t.Context(), conn))
+	require.NoError(t, migrate.Up(t.Context(), url))
+	require.NoError(t, migrate.CheckSchema(t.Context(), conn))
 	for query, want := range before {
 		require.Equal(t, want, collect(t, conn, pgx.RowTo[string], query), query)
 	}
 }
 
-func TestUpgrade_LeavesOlderDataUntouched(t *testing.T) {
+func TestUpgrade_RefusesWithoutAChange(t *testing.T) {
 	t.Parallel()
 	url := loadFile(t, baselineFile)
 	conn := connect(t, url)
-	run := func(sql string) {
-		_, err := conn.Exec(t.Context(), sql)
-		require.NoError(t, err, sql)
-	}
-	requireRefused := func(want error) {
-		before := dump(t, url, "--inserts")
-		err := postgres.Migrate(t.Context(), url)
-		require.ErrorIs(t, err, want)
-		require.ErrorContains(t, err, "commit fe519dc1")
-		require.Equal(t, before, dump(t, url, "--inserts"))
-	}
-	run(usedRelay)
-	const unindexed = `DELETE FROM search.documents`
-	for _, unconvert := range []string{
-		unindexed,
-		`UPDATE ingest.events SET body = convert_to('{\"title\":\"ls\",\"output\":\"x\"}', 'UTF8') WHERE seq = 1`,
-		`UPDATE workflow.runs SET trigger = '{"text":"\u0000","posted_for":"ab"}'`,
+	_, err := conn.Exec(t.Context(), usedRelay)
+	require.NoError(t, err)
+	markBaseline := `UPDATE public.apiary_migrations SET is_applied = %t WHERE version_id = ` +
+		strconv.Itoa(schema.BaselineVersion)
+	for _, c := range []struct{ cause, remedy, want string }{
+		{fmt.Sprintf(markBaseline, false), fmt.Sprintf(markBaseline, true), "from before Apiary 0.6.0 (commit a286d09b)"},
+		{
+			`ALTER INDEX search.documents_segments RENAME TO documents_segments_unfinished`,
+			`ALTER INDEX search.documents_segments_unfinished RENAME TO documents_segments`,
+			"has not finished building its indexes",
+		},
+		// The second name is that of a new replica, which waits for the migration.
+		{`SET application_name = apiary_media`, `SET application_name = 'apiary-media'`, "are connected (apiary_media)"},
 	} {
-		run("BEGIN; " + unconvert)
-		err := postgres.CheckConverted(t.Context(), conn, nil)
-		require.ErrorIs(t, err, postgres.ErrUnconverted, unconvert)
-		require.ErrorContains(t, err, "in old.example;")
-		run("ROLLBACK")
+		_, err := conn.Exec(t.Context(), c.cause)
+		require.NoError(t, err)
+		before := dump(t, url, "--inserts")
+		require.ErrorContains(t, migrate.Up(t.Context(), url), c.want)
+		require.Equal(t, before, dump(t, url, "--inserts"))
+		_, err = conn.Exec(t.Context(), c.remedy)
+		require.NoError(t, err)
 	}
-
-	run(unindexed)
-	requireRefused(postgres.ErrUnconverted)
-	run(`DELETE FROM public.apiary_migrations WHERE version_id >= ` + strconv.Itoa(schema.BaselineVersion))
-	requireRefused(postgres.ErrSchemaTooOld)
+	require.NoError(t, migrate.Up(t.Context(), url))
 }
 
 // loadFile is like load for the dump in a file.

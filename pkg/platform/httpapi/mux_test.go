@@ -209,7 +209,7 @@ func TestHandle_RejectsBadInput(t *testing.T) {
 		{api.ListRuns.Route, workflow + "/runs", "{}", errcode.TooLarge},
 		{api.SetSecret.Route, workflow + "/secrets/%00", "{}", errcode.Invalid},
 		{api.SetSecret.Route, workflow + "/secrets/A", `{"Name":"B"}`, errcode.UnknownParameter},
-		{api.SetSecret.Route, workflow + "/secrets/A", strings.Repeat(" ", api.SetSecret.MaxBody+1), errcode.TooLarge},
+		{api.SetSecret.Route, workflow + "/secrets/A", strings.Repeat(" ", api.SetSecret.Route.MaxBody+1), errcode.TooLarge},
 	} {
 		err := c.Send(t.Context(), api.Request{Route: tt.route, Path: tt.path, Body: []byte(tt.body)}, nil)
 		require.Equal(t, tt.want, fault.CodeOf(err), tt.path)

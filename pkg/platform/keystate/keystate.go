@@ -52,7 +52,7 @@ type Kind struct {
 	Setting string
 
 	previousSetting string // the flag that names the key to replace
-	sqlRead         func() stmt.Rows[keyRow]
+	sqlRead         func() *stmt.Rows[keyRow]
 	sqlRetire       func(id string) stmt.Command
 	sqlPromote      func(id string) stmt.Command
 }

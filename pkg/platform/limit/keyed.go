@@ -13,7 +13,7 @@ type Keyed[K comparable] struct {
 	rate refillRate
 
 	mu     sync.Mutex
-	fullAt *simplelru.LRU[K, time.Time] // when each bucket will be full again
+	fullAt Cache[K, time.Time] // when each bucket will be full again
 }
 
 // NewKeyed returns a cache of up to maxKeys buckets (at least one). See NewBucket for rate and

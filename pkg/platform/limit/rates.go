@@ -13,7 +13,7 @@ const maxBuckets = 1 << 16
 type rateState struct {
 	Rate
 	refill refillRate
-	fullAt *simplelru.LRU[QuotaOwner, time.Time] // when each bucket will be full again
+	fullAt Cache[QuotaOwner, time.Time] // when each bucket will be full again
 }
 
 func newRateState(r Rate) *rateState {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -21,7 +22,7 @@ func alterDatabase(t *testing.T, url, clause string) {
 func TestSession_RefusesOtherEncodings(t *testing.T) {
 	t.Parallel()
 	url := pgtest.Empty(t, "ENCODING 'LATIN1' LOCALE 'C'")
-	require.ErrorContains(t, postgres.Migrate(t.Context(), url), "has the encoding LATIN1")
+	require.ErrorContains(t, migrate.Up(t.Context(), url), "has the encoding LATIN1")
 	require.ErrorContains(t, pool(t, url, "").Ping(t.Context()), "has the encoding LATIN1")
 }
 
@@ -44,7 +45,7 @@ CREATE FUNCTION public.record() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEG
 END $$;
 CREATE EVENT TRIGGER record ON ddl_command_start WHEN TAG IN ('CREATE TABLE') EXECUTE FUNCTION public.record()`)
 	require.NoError(t, err)
-	require.NoError(t, postgres.Migrate(t.Context(), url))
+	require.NoError(t, migrate.Up(t.Context(), url))
 	var seen []string
 	require.NoError(t, p.QueryRow(t.Context(), `SELECT array_agg(DISTINCT timeouts) FROM public.seen`).Scan(&seen))
 	require.Equal(t, []string{"0 500ms"}, seen)
@@ -55,7 +56,7 @@ func TestMigrate_SaysThatTheUserMustOwnTheDatabase(t *testing.T) {
 	server := pgtest.StartServer(t, local.Config{Throwaway: true})
 	_, err := pool(t, server, "").Exec(t.Context(), `CREATE USER app CREATEROLE; GRANT ALL ON DATABASE apiary TO app`)
 	require.NoError(t, err)
-	_, err = postgres.Migrations(t.Context(), server+"&user=app")
+	_, err = migrate.List(t.Context(), server+"&user=app")
 	require.ErrorContains(t, err, "the user app must own the database")
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -46,16 +47,16 @@ func TestRoleScript_AllowsOwnerWithoutCreateRole(t *testing.T) {
 	_, err := admin.Exec(t.Context(), `CREATE USER app; ALTER DATABASE apiary OWNER TO app`)
 	require.NoError(t, err)
 	url := server + "&user=app"
-	require.ErrorContains(t, postgres.Migrate(t.Context(), url), "apiary migrate roles")
+	require.ErrorContains(t, migrate.Up(t.Context(), url), "apiary migrate roles")
 
 	cfg := config.MustDefault(postgres.Config{})
 	for range 2 {
 		_, err = admin.Exec(t.Context(), cfg.RoleScript("app"))
 		require.NoError(t, err)
 	}
-	require.NoError(t, postgres.Migrate(t.Context(), url))
+	require.NoError(t, migrate.Up(t.Context(), url))
 	for _, role := range postgres.Roles() {
-		require.NoError(t, postgres.CheckSchema(t.Context(), pool(t, url, role)), role)
+		require.NoError(t, migrate.CheckSchema(t.Context(), pool(t, url, role)), role)
 	}
 
 	_, err = admin.Exec(t.Context(), `ALTER ROLE apiary_search LOGIN`)

@@ -16,7 +16,7 @@ import (
 //
 // A failover or a physical restore changes the server's start time, and a logical restore changes
 // the table's file. A plain restart also changes the value, which only costs a cache refresh.
-const Epoch = `pg_catalog.hashtextextended(pg_catalog.pg_relation_filepath('` + schemaTable + `'),
+const Epoch = `pg_catalog.hashtextextended(pg_catalog.pg_relation_filepath('public.apiary_migrations'),
     (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::bigint)`
 
 // ReplicationBarrier is a statement that makes its transaction's commit wait for the synchronous

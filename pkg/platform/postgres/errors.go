@@ -60,6 +60,9 @@ func IsTimeout(err error) bool {
 	return c == codeQueryCanceled || c == codeLockNotAvailable || errors.Is(err, context.DeadlineExceeded)
 }
 
+// IsLockTimeout reports whether a statement gave up waiting for a lock.
+func IsLockTimeout(err error) bool { return code(err) == codeLockNotAvailable }
+
 // IsUndefinedTable reports whether a statement named a table that does not exist, as before a
 // migration.
 func IsUndefinedTable(err error) bool { return code(err) == codeUndefinedTable }

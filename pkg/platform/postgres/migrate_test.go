@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -37,17 +38,17 @@ func TestMigrate_AppliesEachMigrationOnce(t *testing.T) {
 	t.Parallel()
 	db := pgtest.Empty(t)
 	p := pool(t, db, "")
-	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaBehind)
-	list, err := postgres.Migrations(t.Context(), db) // creates the version table
+	require.ErrorIs(t, migrate.CheckSchema(t.Context(), p), migrate.ErrSchemaBehind)
+	list, err := migrate.List(t.Context(), db) // creates the version table
 	require.NoError(t, err)
 	require.False(t, list[0].Applied)
-	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaBehind)
+	require.ErrorIs(t, migrate.CheckSchema(t.Context(), p), migrate.ErrSchemaBehind)
 
 	for range 2 {
-		require.NoError(t, postgres.Migrate(t.Context(), db))
-		require.NoError(t, postgres.CheckSchema(t.Context(), p))
+		require.NoError(t, migrate.Up(t.Context(), db))
+		require.NoError(t, migrate.CheckSchema(t.Context(), p))
 	}
-	list, err = postgres.Migrations(t.Context(), db)
+	list, err = migrate.List(t.Context(), db)
 	require.NoError(t, err)
 	for _, m := range list {
 		require.True(t, m.Applied, m.Name)
@@ -60,7 +61,7 @@ func TestMigrate_SerializesConcurrentRuns(t *testing.T) {
 	var running sync.WaitGroup
 	errs := make(chan error, 3)
 	for range cap(errs) {
-		running.Go(func() { errs <- postgres.Migrate(t.Context(), db) })
+		running.Go(func() { errs <- migrate.Up(t.Context(), db) })
 	}
 	running.Wait()
 	for range cap(errs) {
@@ -80,14 +81,14 @@ AS $$ SELECT %d::bigint, '9.0.0' $$`, version, oldest))
 		require.NoError(t, err)
 	}
 	upgrade(latest+1, latest)
-	require.NoError(t, postgres.Migrate(t.Context(), pgtest.URL(t)))
-	require.NoError(t, postgres.CheckSchema(t.Context(), p))
+	require.NoError(t, migrate.Up(t.Context(), pgtest.URL(t)))
+	require.NoError(t, migrate.CheckSchema(t.Context(), p))
 
 	upgrade(latest+2, latest+1)
-	err := postgres.Migrate(t.Context(), pgtest.URL(t))
-	require.ErrorIs(t, err, postgres.ErrSchemaTooNew)
+	err := migrate.Up(t.Context(), pgtest.URL(t))
+	require.ErrorIs(t, err, migrate.ErrSchemaTooNew)
 	require.ErrorContains(t, err, "run Apiary 9.0.0 or later, or restore a backup")
-	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaTooNew)
+	require.ErrorIs(t, migrate.CheckSchema(t.Context(), p), migrate.ErrSchemaTooNew)
 }
 
 // otherDefinition leaves the database as a program with another text of ingest.quota_bytes would have. That
@@ -114,7 +115,7 @@ func TestMigrate_AppliesOnlyChangedDefinitions(t *testing.T) {
 	t.Parallel()
 	p := pgtest.New(t)
 	quotaBytes := otherDefinition(t, p, -1)
-	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaBehind)
+	require.ErrorIs(t, migrate.CheckSchema(t.Context(), p), migrate.ErrSchemaBehind)
 	// This would block the replacement of a trigger and of a view.
 	busy, err := p.Begin(t.Context())
 	require.NoError(t, err)
@@ -122,8 +123,8 @@ func TestMigrate_AppliesOnlyChangedDefinitions(t *testing.T) {
 	_, err = busy.Exec(t.Context(), `DELETE FROM ingest.events; SELECT FROM ingest.effective_bans`)
 	require.NoError(t, err)
 
-	require.NoError(t, postgres.Migrate(t.Context(), pgtest.URL(t)))
-	require.NoError(t, postgres.CheckSchema(t.Context(), p))
+	require.NoError(t, migrate.Up(t.Context(), pgtest.URL(t)))
+	require.NoError(t, migrate.CheckSchema(t.Context(), p))
 	require.Equal(t, 512, quotaBytes())
 	var recorded int
 	require.NoError(t, p.QueryRow(t.Context(), `SELECT count(*) FROM public.apiary_definitions`).Scan(&recorded))
@@ -133,9 +134,9 @@ func TestMigrate_AppliesOnlyChangedDefinitions(t *testing.T) {
 func TestMigrate_KeepsNewerDefinitions(t *testing.T) {
 	t.Parallel()
 	quotaBytes := otherDefinition(t, pgtest.New(t), 1)
-	require.NoError(t, postgres.Migrate(t.Context(), pgtest.URL(t)))
+	require.NoError(t, migrate.Up(t.Context(), pgtest.URL(t)))
 	require.Equal(t, 7, quotaBytes())
-	list, err := postgres.Migrations(t.Context(), pgtest.URL(t))
+	list, err := migrate.List(t.Context(), pgtest.URL(t))
 	require.NoError(t, err)
 	require.True(t, list[len(list)-1].Applied)
 }
@@ -148,7 +149,7 @@ func TestMigrate_RetriesWhileTableIsLocked(t *testing.T) {
 	t.Parallel()
 	db := pgtest.Empty(t)
 	p := pool(t, db, "")
-	_, err := postgres.Migrations(t.Context(), db) // creates the version table
+	_, err := migrate.List(t.Context(), db) // creates the version table
 	require.NoError(t, err)
 	holder, err := p.Begin(t.Context())
 	require.NoError(t, err)
@@ -157,7 +158,7 @@ func TestMigrate_RetriesWhileTableIsLocked(t *testing.T) {
 	require.NoError(t, err)
 
 	done := make(chan error, 1)
-	go func() { done <- postgres.Migrate(t.Context(), db) }()
+	go func() { done <- migrate.Up(t.Context(), db) }()
 	waits := map[time.Time]bool{}
 	require.Eventually(t, func() bool {
 		var since time.Time
@@ -171,15 +172,15 @@ SELECT waitstart FROM pg_locks WHERE relation = 'public.apiary_migrations'::regc
 	}, 2*time.Minute, 20*time.Millisecond)
 	require.NoError(t, holder.Rollback(t.Context()))
 	require.NoError(t, <-done)
-	require.NoError(t, postgres.CheckSchema(t.Context(), p))
+	require.NoError(t, migrate.CheckSchema(t.Context(), p))
 }
 
 func TestMigrate_ReportsConnectionErrors(t *testing.T) {
 	t.Parallel()
-	err := postgres.Migrate(t.Context(), "postgres:///x?host="+url.QueryEscape(t.TempDir()))
+	err := migrate.Up(t.Context(), "postgres:///x?host="+url.QueryEscape(t.TempDir()))
 	require.ErrorContains(t, err, "connect to postgres")
 	require.True(t, postgres.IsUnavailable(err))
-	require.ErrorContains(t, postgres.Migrate(t.Context(), "postgres://%"), "parse postgres url")
+	require.ErrorContains(t, migrate.Up(t.Context(), "postgres://%"), "parse postgres url")
 }
 
 func TestMigrate_LeavesOlderSchemaUntouched(t *testing.T) {
@@ -201,12 +202,12 @@ CREATE TABLE ingest.communities AS SELECT 'example' AS name`)
 			before := dump()
 			require.Contains(t, before, "example")
 
-			err = postgres.Migrate(t.Context(), db)
-			require.ErrorIs(t, err, postgres.ErrSchemaTooOld)
-			require.ErrorContains(t, err, "commit fe519dc1")
-			require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaTooOld)
-			_, err = postgres.Migrations(t.Context(), db)
-			require.ErrorIs(t, err, postgres.ErrSchemaTooOld)
+			err = migrate.Up(t.Context(), db)
+			require.ErrorIs(t, err, migrate.ErrSchemaTooOld)
+			require.ErrorContains(t, err, "commit a286d09b")
+			require.ErrorIs(t, migrate.CheckSchema(t.Context(), p), migrate.ErrSchemaTooOld)
+			_, err = migrate.List(t.Context(), db)
+			require.ErrorIs(t, err, migrate.ErrSchemaTooOld)
 			require.Equal(t, before, dump())
 		})
 	}
@@ -220,9 +221,9 @@ func TestMigrate_WorksWithoutSuperuser(t *testing.T) {
 	_, err := pool(t, server, "").Exec(t.Context(), `CREATE USER app CREATEROLE; ALTER DATABASE apiary OWNER TO app`)
 	require.NoError(t, err)
 	db := server + "&user=app"
-	require.NoError(t, postgres.Migrate(t.Context(), db))
+	require.NoError(t, migrate.Up(t.Context(), db))
 	for _, role := range postgres.Roles() {
-		require.NoError(t, postgres.CheckSchema(t.Context(), pool(t, db, role)), role)
+		require.NoError(t, migrate.CheckSchema(t.Context(), pool(t, db, role)), role)
 	}
 	// The trigger that creates the log runs as the migrating user.
 	_, err = pool(t, db, "apiary_ingest").Exec(t.Context(), `INSERT INTO ingest.communities DEFAULT VALUES`)

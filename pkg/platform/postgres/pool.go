@@ -63,6 +63,11 @@ func CheckURL(url config.Secret) error {
 	return nil
 }
 
+// Querier runs a query that returns one row. Pools, connections and transactions implement it.
+type Querier interface {
+	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
+}
+
 // PoolOptions holds the pool settings that are chosen by code rather than by the operator.
 type PoolOptions struct {
 	// ReadOnly makes transactions read-only regardless of the role's privileges. It has no effect
@@ -73,9 +78,8 @@ type PoolOptions struct {
 	// OnStorageError, if set, is called when a statement fails because the disk is full, faulty or
 	// read-only. It must not block.
 	OnStorageError func(error)
-	// OnSchemaTooNew, if set, makes each new connection check that the schema supports this program. If
-	// it does not, the connection fails and the function is called with the error. It must not block.
-	OnSchemaTooNew func(error)
+	// AfterConnect, if set, is called with each new connection. If it fails, the connection fails.
+	AfterConnect func(context.Context, *pgx.Conn) error
 	// Admit, if set, is called with each connection that the pool is about to hand out. If it
 	// fails, the caller gets the error instead of the connection.
 	Admit func(context.Context, *pgx.Conn) error
@@ -121,14 +125,10 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 	pc.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
 		ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout)
 		defer cancel()
-		if err := setUp(ctx, conn); err != nil || opts.OnSchemaTooNew == nil {
+		if err := setUp(ctx, conn); err != nil || opts.AfterConnect == nil {
 			return err
 		}
-		err := checkOldestVersion(ctx, conn)
-		if errors.Is(err, ErrSchemaTooNew) {
-			opts.OnSchemaTooNew(err)
-		}
-		return err
+		return opts.AfterConnect(ctx, conn)
 	}
 	if opts.Admit != nil {
 		pc.PrepareConn = func(ctx context.Context, conn *pgx.Conn) (bool, error) { return true, opts.Admit(ctx, conn) }

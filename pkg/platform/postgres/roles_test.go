@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 )
@@ -100,5 +101,5 @@ func TestGuide_PreparesAManagedDatabase(t *testing.T) {
 		run(match[1])
 	}
 	logIn("app", "...", "apiary")
-	require.NoError(t, postgres.Migrate(t.Context(), server.String()))
+	require.NoError(t, migrate.Up(t.Context(), server.String()))
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 )
 
 // ChartMajor is the major version of Postgres in the Helm chart. CI runs on it, and the golden
@@ -148,7 +149,7 @@ func template(ctx context.Context, conn *pgx.Conn, server *url.URL) (string, err
 	if err := exec(ctx, conn, "CREATE DATABASE %s TEMPLATE template0", building); err != nil {
 		return "", err
 	}
-	if err := postgres.Migrate(ctx, withDatabase(server, building)); err != nil {
+	if err := migrate.Up(ctx, withDatabase(server, building)); err != nil {
 		return "", err
 	}
 	if err := compactCatalogs(ctx, withDatabase(server, building)); err != nil {
@@ -210,7 +211,7 @@ func serverURL(tb testing.TB) *url.URL {
 	text, _ := syscall.Getenv(envURL)
 	_ = os.Getenv(envMajor) //nolint:forbidigo // another version must not reuse a result
 	if text == "" {
-		tb.Fatalf("%s is not set: run the tests with `make test`, or `go run ./tools/pgtmp -- go test ...`", envURL)
+		tb.Fatalf("%s is not set: run the tests with `make test PACKAGES=./DIRECTORY ARGS='-run NAME'`", envURL)
 	}
 	server, err := url.Parse(text)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 )
 
 // StartServer starts a server that only this test uses and returns its superuser URL. It takes
@@ -48,7 +49,7 @@ func Program(tb testing.TB, name string) string {
 func Isolate(tb testing.TB) {
 	tb.Helper()
 	url := StartServer(tb, local.Config{})
-	require.NoError(tb, postgres.Migrate(tb.Context(), url))
+	require.NoError(tb, migrate.Up(tb.Context(), url))
 	databases.Store(tb, url)
 	tb.Cleanup(func() { databases.Delete(tb) })
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	"github.com/apiary-relay/apiary/tools/internal/pgpair"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
@@ -35,7 +36,7 @@ func TestPgBouncer_KeepsRoleAndTimeoutsAcrossFailover(t *testing.T) {
 	pair, err := pgpair.Start(ctx, local.Config{DataDir: dir})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, pair.Stop(context.WithoutCancel(ctx))) })
-	require.NoError(t, postgres.Migrate(ctx, pair.URL(pgpair.Owner)))
+	require.NoError(t, migrate.Up(ctx, pair.URL(pgpair.Owner)))
 	spec, err := pair.PgBouncer(filepath.Join(dir, "pgbouncer.log"))
 	require.NoError(t, err)
 	supervisor := supervise.Open(supervise.Config{Log: slog.New(slog.DiscardHandler), Changed: func() {}})
@@ -66,7 +67,7 @@ func TestPgBouncer_KeepsRoleAndTimeoutsAcrossFailover(t *testing.T) {
 	require.ErrorContains(t, open(pgpair.Owner, 10*time.Second).Ping(ctx), "connect as apiary_ingest instead of apiary")
 	require.ErrorContains(t, open(role, time.Second).Ping(ctx),
 		`ALTER ROLE "apiary_ingest" SET statement_timeout = '1000';`)
-	require.ErrorIs(t, postgres.Migrate(ctx, pair.PooledURL(pgpair.Owner)), postgres.ErrPooled)
+	require.ErrorIs(t, migrate.Up(ctx, pair.PooledURL(pgpair.Owner)), postgres.ErrPooled)
 	require.Equal(t, before, check())
 
 	require.NoError(t, pair.Crash(ctx))

@@ -203,7 +203,7 @@ func (w *Web) lookUp(ctx context.Context, keys []string) error {
 		return w.Stored(ctx, Filter{"kinds": []int{0}, "authors": keys}, Filter{"kinds": []int{8002}, "#p": keys},
 			statuses(keys))
 	})
-	err := w.Call(ctx, http.MethodPost, api.LookUpNames.Path(), map[string]any{"pubkeys": keys}, nil)
+	err := w.Call(ctx, http.MethodPost, api.LookUpNames.Route.Path(), map[string]any{"pubkeys": keys}, nil)
 	return cmp.Or(group.Wait(), err)
 }
 
@@ -239,7 +239,7 @@ func (w *Web) loadMessages(ctx context.Context, channel, thread, before string) 
 		request["thread"] = thread
 	}
 	var page struct{ Messages []struct{ ID, PubKey string } }
-	if err := w.Call(ctx, http.MethodPost, api.GetHistory.Path(), request, &page); err != nil {
+	if err := w.Call(ctx, http.MethodPost, api.GetHistory.Route.Path(), request, &page); err != nil {
 		return nil, err
 	}
 	var authors []string

@@ -62,3 +62,12 @@ CREATE TABLE audit.recent_keys (
 );
 CREATE INDEX recent_keys_time ON audit.recent_keys (created_at);
 GRANT SELECT, INSERT, DELETE ON audit.recent_keys TO apiary_audit;
+
+-- Every audit key that has been current, by the first bytes of its SHA-256 hash.
+CREATE TABLE audit.signing_keys (
+    id         bytea PRIMARY KEY,
+    state      text  NOT NULL CHECK (state IN ('current', 'retired')),
+    retired_at timestamptz
+);
+CREATE UNIQUE INDEX signing_keys_current ON audit.signing_keys (state) WHERE state = 'current';
+GRANT SELECT, INSERT, UPDATE ON audit.signing_keys TO apiary_audit;

@@ -78,6 +78,8 @@ CREATE TABLE ingest.communities (
     -- declared.
     declared               text[]      NOT NULL DEFAULT '{}',
     declared_in            text        NOT NULL DEFAULT '',
+    -- The all-in-one's operator key, if the community was created for that key (ADR 177).
+    operator_key           bytea,
     CONSTRAINT communities_deleting_check CHECK (deleting_at IS NULL OR archived_at IS NOT NULL)
 );
 CREATE INDEX communities_members_due ON ingest.communities (members_due_at) WHERE members_due_at IS NOT NULL;
@@ -195,6 +197,16 @@ CREATE TABLE ingest.revoked_agents (
     PRIMARY KEY (community_id, owner, pubkey)
 );
 GRANT SELECT, INSERT, DELETE ON ingest.revoked_agents TO apiary_ingest;
+
+-- sponsor added pubkey to the community, changed its role, or created the invite that it used. A row outlives the
+-- membership, so that a ban and its end do not hide who admitted a key.
+CREATE TABLE ingest.admissions (
+    community_id bigint NOT NULL REFERENCES ingest.communities (id) ON DELETE CASCADE,
+    sponsor      bytea  NOT NULL CHECK (octet_length(sponsor) = 32),
+    pubkey       bytea  NOT NULL CHECK (octet_length(pubkey) = 32),
+    PRIMARY KEY (community_id, sponsor, pubkey)
+);
+GRANT SELECT, INSERT, DELETE ON ingest.admissions TO apiary_ingest;
 
 -- Channels
 -- ========
@@ -318,6 +330,8 @@ CREATE TABLE ingest.deleted_channels (
     community_id bigint      NOT NULL REFERENCES ingest.communities (id) ON DELETE CASCADE,
     channel_id   bigint      NOT NULL,
     deleted_at   timestamptz NOT NULL DEFAULT now(),
+    -- The sweep continues with the events whose ord is at most this.
+    sweep_ord    bigint      NOT NULL DEFAULT 9223372036854775807,
     PRIMARY KEY (community_id, channel_id)
 );
 CREATE INDEX deleted_channels_time ON ingest.deleted_channels (deleted_at);
@@ -381,6 +395,20 @@ CREATE INDEX events_time ON ingest.events (community_id, ord) WHERE public.whole
 -- do not pay for it. A comparison with the expression cannot use events_kind.
 CREATE INDEX events_channel_kind ON ingest.events (community_id, channel_id, nullif(kind, 9), ord)
     WHERE channel_id IS NOT NULL AND nullif(kind, 9) IS NOT NULL;
+-- The next three serve filters whose conditions each match many events, but few together (ADR 192). Their columns
+-- are expressions, so that no other index can serve their statements, and they serve no others (ADR 124).
+-- Finds a kind among an author's events. Chat messages do not pay for it.
+CREATE INDEX events_author_kind ON ingest.events (author_key, nullif(kind, 9), (community_id + 0), ord)
+    WHERE author_key IS NOT NULL AND nullif(kind, 9) IS NOT NULL;
+-- Finds an author's events in a channel.
+CREATE INDEX events_channel_author ON ingest.events ((channel_id + 0), author_key, ord)
+    WHERE channel_id + 0 IS NOT NULL AND author_key IS NOT NULL;
+-- Finds the events outside channels. With the reader's channels, they are all that a reader can see.
+CREATE INDEX events_outside ON ingest.events ((community_id + 0), (kind + 0), ord)
+    WHERE channel_id IS NULL AND kind + 0 IS NOT NULL;
+-- A read passes the index entries of deleted rows until a vacuum removes them. By default, that waits until a
+-- fifth of the table is dead, which the erasure of 2 million of 12 million events never reaches.
+ALTER TABLE ingest.events SET (autovacuum_vacuum_scale_factor = 0.02);
 ALTER TABLE ingest.events REPLICA IDENTITY FULL;
 GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.events TO apiary_ingest;
 GRANT SELECT ON ingest.events TO apiary_search;
@@ -394,8 +422,10 @@ CREATE TABLE ingest.event_tags (
     kind         integer NOT NULL
 );
 CREATE INDEX event_tags_key ON ingest.event_tags (key, ord);
--- Serves the needs_action feed. The kinds must match kind.NeedsAction.
-CREATE INDEX event_tags_action ON ingest.event_tags (key, ord) WHERE kind IN (40007, 46010);
+-- Finds a kind among the events with a tag, such as one notice among all mentions of a person. Chat messages do
+-- not pay for it.
+CREATE INDEX event_tags_kind ON ingest.event_tags ((key + 0), nullif(kind, 9), ord) WHERE nullif(kind, 9) IS NOT NULL;
+ALTER TABLE ingest.event_tags SET (autovacuum_vacuum_scale_factor = 0.02); -- as for ingest.events
 ALTER TABLE ingest.event_tags REPLICA IDENTITY FULL;
 GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.event_tags TO apiary_ingest;
 GRANT SELECT ON ingest.event_tags TO apiary_search;
@@ -488,10 +518,28 @@ CREATE TABLE ingest.vanished (
     pubkey       bytea  NOT NULL CHECK (octet_length(pubkey) = 32),
     until        bigint NOT NULL,
     request_id   bytea  NOT NULL,
+    -- The sweep continues with the events whose ord is at most sweep_ord, and has finished if that is negative. The
+    -- cursor is valid only while sweep_until equals until, so a later request starts the sweep again (ADR 198).
+    sweep_until  bigint,
+    sweep_ord    bigint NOT NULL DEFAULT -1,
     PRIMARY KEY (community_id, pubkey)
 );
+CREATE INDEX vanished_unswept ON ingest.vanished (community_id)
+    WHERE sweep_until IS DISTINCT FROM until OR sweep_ord >= 0;
 GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.vanished TO apiary_ingest;
 GRANT SELECT ON ingest.vanished TO apiary_search, apiary_media;
+
+-- The erased keys whose copies in relay-signed events are still being searched for (ADR 178).
+CREATE TABLE ingest.erasures (
+    community_id  bigint NOT NULL REFERENCES ingest.communities (id) ON DELETE CASCADE,
+    pubkey        bytea  NOT NULL CHECK (octet_length(pubkey) = 32),
+    -- The search continues with the events whose ord is higher.
+    ord           bigint NOT NULL DEFAULT -1,
+    -- The erasure deletes the output of the turns that began up to this time, or none if it is NULL.
+    output_before timestamptz,
+    PRIMARY KEY (community_id, pubkey)
+);
+GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.erasures TO apiary_ingest;
 
 -- Allows one reaction (NIP-25) per target, author and emoji. id is the reaction event.
 CREATE TABLE ingest.reactions (
@@ -658,6 +706,11 @@ CREATE TABLE ingest.banned_pubkeys (
     former_role     text        NOT NULL DEFAULT '' CHECK (former_role IN ('', 'member', 'guest')),
     -- An array of {id, role, private}. Channel IDs are never reused, so deleted channels do no harm.
     former_channels jsonb       NOT NULL DEFAULT '[]',
+    -- Only the operator can replace or lift the ban (ADR 176).
+    by_operator     boolean     NOT NULL DEFAULT false,
+    -- A deactivation keeps expires_at NULL. This is the value that a reactivation gives it, which is in the
+    -- past if the deactivation is the only cause of the ban. It is NULL if the ban is permanent anyway.
+    postponed_expiry timestamptz,
     PRIMARY KEY (community_id, pubkey)
 );
 CREATE INDEX banned_pubkeys_expiry ON ingest.banned_pubkeys (expires_at) WHERE public.by_deadline(expires_at);
@@ -1255,6 +1308,9 @@ CREATE TABLE ingest.hosted_agents (
     host         jsonb       NOT NULL DEFAULT '{}',
     -- Whether the latest turn that the harness finished had an error.
     failed       boolean     NOT NULL DEFAULT false,
+    -- Maps a short hash of each person's key to the model's tokens that they used on the UTC date shares_day.
+    shares       jsonb       NOT NULL DEFAULT '{}',
+    shares_day   date        NOT NULL DEFAULT '-infinity',
     PRIMARY KEY (community_id, pubkey)
 );
 CREATE INDEX hosted_agents_due ON ingest.hosted_agents (community_id) WHERE profile_due;
@@ -1313,6 +1369,13 @@ CREATE TABLE ingest.turns (
     fingerprint      text,
     -- When the latest attempt started.
     started_at       timestamptz,
+    -- The asker's owner if the asker is an agent, or else the asker (ADR 185). It is NULL in old turns.
+    person           bytea,
+    -- The totals of all attempts: the time worked, as the harness reports it, and the pushes to Git hosts.
+    worked_seconds   integer     NOT NULL DEFAULT 0,
+    pushes           integer     NOT NULL DEFAULT 0,
+    -- A digest of each push that the relay has allowed, until the harness reports that the host accepted it.
+    open_pushes      text[]      NOT NULL DEFAULT '{}',
     FOREIGN KEY (community_id, agent) REFERENCES ingest.hosted_agents ON DELETE CASCADE
 );
 CREATE INDEX turns_age ON ingest.turns (created_at) WHERE public.by_deadline(created_at);
@@ -1327,6 +1390,7 @@ CREATE INDEX turns_overdue ON ingest.turns (community_id)
     WHERE state = 'ending' OR state = 'open' AND attempts >= 3;
 CREATE INDEX turns_channel ON ingest.turns (channel_id, community_id, state, created_at)
     WHERE channel_id IS NOT NULL;
+CREATE INDEX turns_person ON ingest.turns (person, community_id, created_at) WHERE person IS NOT NULL;
 GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.turns TO apiary_ingest;
 
 -- A question to an agent's owner.
@@ -1377,16 +1441,47 @@ CREATE TABLE ingest.relay_keys (
     state        text        NOT NULL CHECK (state IN ('current', 'retired', 'stray')),
     -- Until when a replica may still sign with this non-current key. NULL once all of its state
     -- events have been re-signed.
-    active_until timestamptz
+    active_until timestamptz,
+    -- When a rotation in this database retired the key. It is NULL for a key that came with a restore or a move.
+    retired_at   timestamptz
 );
 CREATE UNIQUE INDEX relay_keys_current ON ingest.relay_keys (state) WHERE state = 'current';
 GRANT SELECT, INSERT, UPDATE ON ingest.relay_keys TO apiary_ingest;
+
+-- Every escrow secret that has been current. A value that the secret has sealed starts with its ID.
+CREATE TABLE ingest.escrow_secrets (
+    id         bytea PRIMARY KEY,
+    state      text  NOT NULL CHECK (state IN ('current', 'retired')),
+    retired_at timestamptz
+);
+CREATE UNIQUE INDEX escrow_secrets_current ON ingest.escrow_secrets (state) WHERE state = 'current';
+GRANT SELECT, INSERT, UPDATE ON ingest.escrow_secrets TO apiary_ingest;
+
+-- Every key that has been current in the all-in-one's operator.key, by its public key. Only the database's
+-- owner uses the table.
+CREATE TABLE ingest.operator_keys (
+    id         bytea PRIMARY KEY,
+    state      text  NOT NULL CHECK (state IN ('current', 'retired')),
+    retired_at timestamptz
+);
+CREATE UNIQUE INDEX operator_keys_current ON ingest.operator_keys (state) WHERE state = 'current';
 
 -- A single row with the snapshot time of the latest backup of all communities. It starts at the
 -- creation of the database, so that a backup that never succeeds also becomes overdue.
 CREATE TABLE ingest.backup_state (
     id          integer     PRIMARY KEY CHECK (id = 1),
-    snapshot_at timestamptz NOT NULL DEFAULT now()
+    snapshot_at timestamptz NOT NULL DEFAULT now(),
+    -- True from the start of a backup of all communities until one has succeeded.
+    unfinished  boolean     NOT NULL DEFAULT false
 );
 INSERT INTO ingest.backup_state (id) VALUES (1);
-GRANT SELECT ON ingest.backup_state TO apiary_ingest;
+GRANT SELECT, UPDATE (snapshot_at) ON ingest.backup_state TO apiary_ingest;
+
+-- What the operator must know about the latest declaration of communities (ADR 162).
+CREATE TABLE ingest.declaration_problems (
+    host     text        PRIMARY KEY,
+    -- Why the community could not be made to match. It is empty if the community has left the declaration.
+    conflict text        NOT NULL,
+    since    timestamptz NOT NULL DEFAULT now()
+);
+GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.declaration_problems TO apiary_ingest;

@@ -17,7 +17,7 @@ INSERT INTO commitlog.consumers (name) VALUES ('media');
 -- What each community stores. Triggers keep the counts.
 CREATE TABLE media.communities (
     id          bigint PRIMARY KEY,
-    -- downloads and attachments are unused, but backups from 0.5.0 have them. The settings are in
+    -- downloads and attachments are unused, but backups from 0.6.0 have them. The settings are in
     -- ingest.communities.
     downloads   text   NOT NULL DEFAULT 'auto' CHECK (downloads IN ('auto', 'members', 'public')),
     attachments text   NOT NULL DEFAULT 'local' CHECK (attachments IN ('local', 'any')),
@@ -141,3 +141,11 @@ CREATE TABLE media.packs (
     FOREIGN KEY (community_id, repository) REFERENCES media.repositories (community_id, name) ON DELETE CASCADE
 );
 GRANT SELECT, INSERT, DELETE ON media.packs TO apiary_media;
+
+-- A single row for the object store that the media service uses. See package marker.
+CREATE TABLE media.object_store (
+    id       integer PRIMARY KEY CHECK (id = 1),
+    marker   text    NOT NULL, -- the key of an object that only this store has
+    location text    NOT NULL  -- a description for operators, without credentials
+);
+GRANT SELECT, INSERT, UPDATE ON media.object_store TO apiary_media;

@@ -39,9 +39,36 @@ CREATE TABLE public.apiary_definitions (hash text PRIMARY KEY);
 -- signature is fixed. It is not among the definitions, because it must change in the transaction of
 -- the migration that removes what a released program uses.
 CREATE FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) LANGUAGE sql STABLE
-AS $$ SELECT 243::bigint, '0.5.0' $$;
+AS $$ SELECT 329::bigint, '0.6.0' $$;
 GRANT EXECUTE ON FUNCTION public.apiary_oldest_version
     TO apiary_ingest, apiary_search, apiary_audit, apiary_workflow, apiary_media;
+
+-- The time as far as monotonic clocks confirm it (ADR 170). Ingest inserts the single row when it first
+-- starts, and package clock describes how the row advances.
+CREATE TABLE public.apiary_clock (
+    id           integer     PRIMARY KEY CHECK (id = 1),
+    confirmed_at timestamptz NOT NULL,
+    agreed_at    timestamptz NOT NULL -- the last confirmed_at that equaled the wall clock
+);
+
+-- The times that a wall clock showed while it was behind. Rows with these times are newer than they look.
+CREATE TABLE public.apiary_clock_errors (
+    hours_behind integer     PRIMARY KEY,
+    first_shown  timestamptz NOT NULL,
+    last_shown   timestamptz NOT NULL
+);
+
+GRANT SELECT ON public.apiary_clock, public.apiary_clock_errors
+    TO apiary_ingest, apiary_search, apiary_audit, apiary_workflow, apiary_media;
+GRANT INSERT, UPDATE, DELETE ON public.apiary_clock, public.apiary_clock_errors TO apiary_ingest;
+
+-- The public halves of the service keys that no service may trust again (ADR 196).
+CREATE TABLE public.apiary_retired_service_keys (
+    id bytea PRIMARY KEY
+);
+GRANT SELECT ON public.apiary_retired_service_keys
+    TO apiary_ingest, apiary_search, apiary_audit, apiary_workflow, apiary_media;
+GRANT INSERT ON public.apiary_retired_service_keys TO apiary_ingest;
 
 -- Index predicates
 -- ================

@@ -13,6 +13,19 @@ RETURNS tsvector LANGUAGE sql IMMUTABLE PARALLEL SAFE
 RETURN array_to_tsvector(array_remove(string_to_array(words || ' !t' || community_id::text
     || coalesce(' !c' || channel_id::text, '') || ' !a' || author::text, ' '), ''));
 
+-- Three characters that stand for a community and a segment of time. A segment is 2^22 seconds, or about
+-- 48 days (ADR 191). Communities whose IDs are 2,048 apart share their prefixes, so a search also requires
+-- the term "!t". A longer prefix could make the largest document exceed the size limit of a tsvector.
+CREATE FUNCTION search.segment_prefix(community_id bigint, ord bigint) RETURNS text
+LANGUAGE sql IMMUTABLE PARALLEL SAFE
+RETURN left(encode(int8send(((community_id << 7) + (ord >> 52)) << 46), 'base64'), 3);
+
+-- The terms of search.terms, each after a segment's prefix.
+CREATE FUNCTION search.segment_terms(prefix text, words text, community_id bigint, channel_id bigint, author integer)
+RETURNS tsvector LANGUAGE sql IMMUTABLE PARALLEL SAFE
+RETURN array_to_tsvector(array_remove(string_to_array(prefix || replace(words || ' !t' || community_id::text
+    || coalesce(' !c' || channel_id::text, '') || ' !a' || author::text, ' ', ' ' || prefix), ' '), prefix));
+
 -- The searchable text of each event, as package fulltext writes it.
 CREATE TABLE search.documents (
     community_id bigint  NOT NULL,
@@ -26,11 +39,19 @@ CREATE TABLE search.documents (
 );
 CREATE UNIQUE INDEX documents_time ON search.documents (community_id, ord, seq);
 CREATE INDEX documents_edit ON search.documents (edit_id) WHERE edit_id IS NOT NULL;
-CREATE INDEX documents_words ON search.documents USING gin (search.terms(words, community_id, channel_id, author));
+-- Finds people, however long ago they wrote their profiles.
+CREATE INDEX documents_profiles ON search.documents USING gin (search.terms(words, community_id, channel_id, author))
+    WITH (fastupdate = off) WHERE kind = 0;
+-- Finds words within a segment of time. The scan of each segment reads the whole list of pending entries, so
+-- that list has the minimum size, in kB.
+CREATE INDEX documents_segments ON search.documents USING gin (
+    search.segment_terms(search.segment_prefix(community_id, ord), words, community_id, channel_id, author))
+    WITH (gin_pending_list_limit = 64);
 ALTER TABLE search.documents REPLICA IDENTITY USING INDEX documents_time;
 -- Plans do not use these statistics, which would keep samples of deleted text.
 ALTER TABLE search.documents ALTER COLUMN words SET STATISTICS 0;
-ALTER INDEX search.documents_words ALTER COLUMN 1 SET STATISTICS 0;
+ALTER INDEX search.documents_profiles ALTER COLUMN 1 SET STATISTICS 0;
+ALTER INDEX search.documents_segments ALTER COLUMN 1 SET STATISTICS 0;
 GRANT SELECT, INSERT, UPDATE, DELETE ON search.documents TO apiary_search;
 
 -- People by name (ADR 109), with one row for each word of a profile's name. term is the folded name
@@ -67,11 +88,3 @@ CREATE TABLE search.rebuilds (
     scanned      bigint NOT NULL DEFAULT 0
 );
 GRANT SELECT, INSERT, UPDATE, DELETE ON search.rebuilds TO apiary_search;
-
--- Nothing adds rows. Search replicas of 0.5.0 still read the table, so it must outlast their support.
-CREATE TABLE search.backlog (
-    position     bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
-    community_id bigint NOT NULL,
-    seq          bigint NOT NULL
-);
-GRANT SELECT, UPDATE, DELETE ON search.backlog TO apiary_search;

@@ -56,7 +56,7 @@ CREATE TABLE workflow.versions (
 );
 CREATE INDEX versions_maker ON workflow.versions (made_by) WHERE made_by IS NOT NULL;
 GRANT SELECT, INSERT, UPDATE, DELETE ON workflow.versions TO apiary_workflow;
-GRANT SELECT, INSERT ON workflow.versions TO apiary_ingest;
+GRANT SELECT, INSERT, UPDATE (made_by) ON workflow.versions TO apiary_ingest;
 
 -- Values for outgoing webhooks. No API returns them, and each is sent only to its origin (ADR 38).
 CREATE TABLE workflow.secrets (
@@ -71,7 +71,7 @@ CREATE TABLE workflow.secrets (
 CREATE INDEX secrets_maker ON workflow.secrets (made_by) WHERE made_by IS NOT NULL;
 GRANT SELECT, INSERT, UPDATE, DELETE ON workflow.secrets TO apiary_workflow;
 -- Ingest must not prune a session that a secret names. It cannot read the secret.
-GRANT SELECT (made_by) ON workflow.secrets TO apiary_ingest;
+GRANT SELECT (definition, made_by), UPDATE (made_by) ON workflow.secrets TO apiary_ingest;
 
 -- id is derived from the trigger, so a redelivered trigger cannot start a second run. The documents
 -- are json because jsonb cannot hold the NUL characters that messages may contain.
@@ -164,7 +164,8 @@ CREATE INDEX webhooks_channel ON workflow.webhooks (community_id, channel_id)
 CREATE INDEX webhooks_maker ON workflow.webhooks (creator, community_id)
     WHERE made_by IS NOT NULL AND creator IS NOT NULL;
 GRANT SELECT, INSERT, UPDATE, DELETE ON workflow.webhooks TO apiary_workflow;
-GRANT SELECT (id, community_id, creator, made_by), UPDATE (made_by) ON workflow.webhooks TO apiary_ingest;
+GRANT SELECT (id, community_id, channel_id, name, creator, made_by), UPDATE (made_by) ON workflow.webhooks
+    TO apiary_ingest;
 
 -- A delivery is reserved before its message is published. Every attempt takes nonce and event_time
 -- from this row, and so produces the same event ID. No row holds message text.
@@ -201,7 +202,7 @@ CREATE TABLE workflow.notification_settings (
     community_id bigint  PRIMARY KEY,
     public_key   text    NOT NULL,
     private_key  text    NOT NULL,
-    -- Unused, but backups from 0.5.0 have this column. The setting is in ingest.communities.
+    -- Unused, but backups from 0.6.0 have this column. The setting is in ingest.communities.
     hide_text    boolean NOT NULL DEFAULT false
 );
 GRANT SELECT, INSERT, UPDATE, DELETE ON workflow.notification_settings TO apiary_workflow;
@@ -255,6 +256,7 @@ CREATE UNIQUE INDEX devices_pkey ON workflow.devices (community_id, id)
 CREATE INDEX devices_user ON workflow.devices (pubkey, community_id, id) WHERE pubkey IS NOT NULL;
 ALTER TABLE workflow.devices REPLICA IDENTITY FULL;
 GRANT SELECT, INSERT, UPDATE, DELETE ON workflow.devices TO apiary_workflow;
+GRANT SELECT (community_id, pubkey), DELETE ON workflow.devices TO apiary_ingest;
 
 -- Verified addresses, in lowercase.
 CREATE TABLE workflow.email_addresses (

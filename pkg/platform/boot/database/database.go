@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	"github.com/apiary-relay/apiary/pkg/platform/recent"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
@@ -37,18 +39,18 @@ type Connector postgres.Config
 // Validate reports invalid settings. An empty URL is allowed until Open is called.
 func (c *Connector) Validate() error { return (*postgres.Config)(c).Validate() }
 
-// Open creates a pool without waiting for the server. Its application_name is the role name.
+// Open creates a pool without waiting for the server. Its application_name is like "apiary-ingest".
 func (c *Connector) Open(ctx context.Context, db boot.Database, deps rpc.Deps) (boot.Pool, error) {
 	if !c.URL.IsSet() {
 		return nil, errors.New("no database configured; set --postgres.url or DATABASE_URL")
 	}
 	cfg := postgres.Config(*c)
 	cfg.Role = db.Role
-	cfg.AppName = db.Role
+	cfg.AppName = strings.ReplaceAll(db.Role, "_", "-")
 	pool := &checkedPool{cfg: cfg, readOnly: db.ReadOnly, credentials: deps.Credentials, failure: make(chan error, 1)}
 	var err error
 	pool.Pool, err = postgres.NewPool(ctx, cfg, postgres.PoolOptions{
-		OnStorageError: pool.storageError.Set, OnSchemaTooNew: pool.fail, Admit: pool.admit,
+		OnStorageError: pool.storageError.Set, AfterConnect: pool.checkSchema, Admit: pool.admit,
 		ReadOnly: db.ReadOnly, TracerProvider: deps.TracerProvider, MeterProvider: deps.MeterProvider,
 	})
 	if err != nil {
@@ -121,7 +123,7 @@ func (p *checkedPool) Run(ctx context.Context, ready func()) error {
 	conn, err := p.Acquire(first)
 	cancel()
 	switch {
-	case errors.Is(err, postgres.ErrSchemaTooNew):
+	case errors.Is(err, migrate.ErrSchemaTooNew):
 		return err
 	case errors.Is(err, keystate.ErrNotCurrent): // a restart would not help
 		return boot.ConfigError(err)
@@ -199,4 +201,13 @@ func (p *checkedPool) checkStandby(ctx context.Context, conn *pgxpool.Conn) erro
 	}
 	p.standbyError.Set(nil)
 	return nil
+}
+
+// checkSchema stops the service if the schema no longer supports this program (ADR 97).
+func (p *checkedPool) checkSchema(ctx context.Context, conn *pgx.Conn) error {
+	err := migrate.CheckOldestVersion(ctx, conn)
+	if errors.Is(err, migrate.ErrSchemaTooNew) {
+		p.fail(err)
+	}
+	return err
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -155,13 +155,13 @@ CREATE OR REPLACE FUNCTION public.apiary_oldest_version(OUT migration bigint, OU
 AS $$ SELECT 99999::bigint, '9.0.0' $$`)
 	require.NoError(t, err)
 	err = build().Run(t.Context(), func() {})
-	require.ErrorIs(t, err, postgres.ErrSchemaTooNew)
+	require.ErrorIs(t, err, migrate.ErrSchemaTooNew)
 	require.ErrorContains(t, err, "run Apiary 9.0.0 or later")
 
 	// A replica that is already running stops at its next connection.
 	database.Pool(env).Reset()
-	require.ErrorIs(t, env.DB.Ping(t.Context()), postgres.ErrSchemaTooNew)
-	require.ErrorIs(t, <-done, postgres.ErrSchemaTooNew)
+	require.ErrorIs(t, env.DB.Ping(t.Context()), migrate.ErrSchemaTooNew)
+	require.ErrorIs(t, <-done, migrate.ErrSchemaTooNew)
 }
 
 func TestNewInstance_RequiresCredentials(t *testing.T) {

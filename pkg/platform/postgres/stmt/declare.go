@@ -92,34 +92,34 @@ func Fragments(values map[string]any) Option {
 
 // Query declares a statement whose @names are the fields of the struct A, and whose rows are of type R.
 // The statement must use every field of A, except for the fields of embedded structs.
-func Query[A, R any](sql string, options ...Option) func(A) Rows[R] {
+func Query[A, R any](sql string, options ...Option) func(A) *Rows[R] {
 	d := declare(sql, options, reflect.TypeFor[R]())
 	d.bindNames(reflect.TypeFor[A]())
-	return func(args A) Rows[R] { return Rows[R]{d.withFields(args)} }
+	return func(args A) *Rows[R] { return &Rows[R]{d.withFields(args)} }
 }
 
 // Query0 declares a statement without parameters, whose rows are of type R.
-func Query0[R any](sql string, options ...Option) func() Rows[R] {
+func Query0[R any](sql string, options ...Option) func() *Rows[R] {
 	d := declare(sql, options, reflect.TypeFor[R]())
-	return func() Rows[R] { return Rows[R]{d.with()} }
+	return func() *Rows[R] { return &Rows[R]{d.with()} }
 }
 
 // Query1 is like [Query0] with the parameter $1.
-func Query1[A, R any](sql string, options ...Option) func(A) Rows[R] {
+func Query1[A, R any](sql string, options ...Option) func(A) *Rows[R] {
 	d := declare(sql, options, reflect.TypeFor[R](), reflect.TypeFor[A]())
-	return func(a A) Rows[R] { return Rows[R]{d.with(a)} }
+	return func(a A) *Rows[R] { return &Rows[R]{d.with(a)} }
 }
 
 // Query2 is like [Query0] with the parameters $1 and $2.
-func Query2[A, B, R any](sql string, options ...Option) func(A, B) Rows[R] {
+func Query2[A, B, R any](sql string, options ...Option) func(A, B) *Rows[R] {
 	d := declare(sql, options, reflect.TypeFor[R](), reflect.TypeFor[A](), reflect.TypeFor[B]())
-	return func(a A, b B) Rows[R] { return Rows[R]{d.with(a, b)} }
+	return func(a A, b B) *Rows[R] { return &Rows[R]{d.with(a, b)} }
 }
 
 // Query3 is like [Query0] with the parameters $1, $2 and $3.
-func Query3[A, B, C, R any](sql string, options ...Option) func(A, B, C) Rows[R] {
+func Query3[A, B, C, R any](sql string, options ...Option) func(A, B, C) *Rows[R] {
 	d := declare(sql, options, reflect.TypeFor[R](), reflect.TypeFor[A](), reflect.TypeFor[B](), reflect.TypeFor[C]())
-	return func(a A, b B, c C) Rows[R] { return Rows[R]{d.with(a, b, c)} }
+	return func(a A, b B, c C) *Rows[R] { return &Rows[R]{d.with(a, b, c)} }
 }
 
 // Exec is like [Query] for a statement whose rows, if any, are discarded.

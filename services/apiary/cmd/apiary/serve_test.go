@@ -302,7 +302,7 @@ SELECT schema_to_xml('public', true, false, '')::text || (SELECT json_agg(c) FRO
 
 	_, stderr, code := apiary(t, dir, "serve", "--data=data", "--listen=127.0.0.1:0", "--admin.listen=127.0.0.1:0")
 	require.Equal(t, 1, code)
-	require.Contains(t, stderr, "commit fe519dc1")
+	require.Contains(t, stderr, "commit a286d09b")
 	require.Equal(t, before, execAndDump(`SELECT`))
 }
 

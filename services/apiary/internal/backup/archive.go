@@ -69,13 +69,12 @@ type Manifest struct {
 	Keys map[string]string `json:"keys"`
 	// RelayKeys holds the state of each public key that the source has signed with, by hex key.
 	RelayKeys keystate.States `json:"relay_keys"`
-	// AuditKeys, EscrowSecrets and OperatorKeys hold the states of the other keys. Archives from 0.5.0
-	// have none of them.
+	// AuditKeys, EscrowSecrets and OperatorKeys hold the states of the other keys.
 	AuditKeys     keystate.States `json:"audit_keys"`
 	EscrowSecrets keystate.States `json:"escrow_secrets"`
 	OperatorKeys  keystate.States `json:"operator_keys"`
 	// ClockErrors holds the rows of public.apiary_clock_errors, without which a restore would take what was
-	// written while a clock was behind for old. Archives of 0.5.0 have none.
+	// written while a clock was behind for old.
 	ClockErrors json.RawMessage `json:"clock_errors,omitempty"`
 	// Full is set if the archive has all communities, the relay-wide audit log and RetiredHosts.
 	Full         bool     `json:"full"`

@@ -143,27 +143,6 @@ func (m *Manifest) checkBackupKeys() error {
 	return errors.Join(errs...)
 }
 
-// RepairKeys finds each key in the archive that was not current when the archive was written, which
-// release 0.5.0 allowed. It takes the current key from given, which holds keys by name, or else
-// removes the key from the archive and returns an error.
-func (m *Manifest) RepairKeys(given map[string]string) error {
-	var errs []error
-	for _, k := range recordedKeys {
-		states := *k.states(m)
-		err := k.check(states, m.Keys[k.name])
-		switch {
-		case err == nil, m.Keys[k.name] == "":
-		case given[k.name] != "" && k.check(states, given[k.name]) == nil:
-			m.Keys[k.name] = given[k.name]
-		default:
-			delete(m.Keys, k.name)
-			errs = append(errs, fmt.Errorf("the archive holds the wrong key: %w; set %s to the key with the ID %s",
-				err, k.Setting, states.Current()))
-		}
-	}
-	return errors.Join(errs...)
-}
-
 // checkTargetKeys fails if the relay uses a key that the archive's relay had retired.
 func (s *restore) checkTargetKeys(ctx context.Context) error {
 	for _, k := range recordedKeys {

@@ -3,13 +3,11 @@ package backup
 import (
 	"bytes"
 	"io"
-	"maps"
 	"testing"
 
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
@@ -99,18 +97,4 @@ func TestRestore_KeepsTheStatesOfKeys(t *testing.T) {
 	target.exec(`TRUNCATE ingest.relay_keys, ingest.escrow_secrets, ingest.operator_keys, audit.signing_keys`)
 	target.rotateTo("old")
 	require.ErrorContains(t, target.restore(archive.Bytes()), "was retired before the backup")
-}
-
-// Release 0.5.0 archived whichever key the data directory had.
-func TestRepairKeys_ReplacesOrRemovesARetiredKey(t *testing.T) {
-	stale := map[string]string{RelayKey: nostrtest.Key("old").Hex(), AuditKey: keysOf("old")[AuditKey]}
-	m := &Manifest{Keys: maps.Clone(stale), RelayKeys: keystate.States{
-		nostrtest.PubKey("old").String(): keystate.Retired, nostrtest.PubKey("new").String(): keystate.Current,
-	}}
-	require.ErrorIs(t, m.RepairKeys(keysOf("other")), keystate.ErrNotCurrent)
-	require.Equal(t, map[string]string{AuditKey: stale[AuditKey]}, m.Keys)
-
-	m.Keys = maps.Clone(stale)
-	require.NoError(t, m.RepairKeys(map[string]string{RelayKey: nostrtest.Key("new").Hex()}))
-	require.Equal(t, nostrtest.Key("new").Hex(), m.Keys[RelayKey])
 }

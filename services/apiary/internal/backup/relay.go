@@ -10,7 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
-	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
@@ -37,7 +37,7 @@ type Relay struct {
 
 // schema returns the schema version. It must be this program's, which knows no newer tables.
 func (r *Relay) schema(ctx context.Context) (int64, error) {
-	have, err := postgres.SchemaVersion(ctx, r.DB)
+	have, err := migrate.SchemaVersion(ctx, r.DB)
 	if err != nil {
 		return 0, err
 	}

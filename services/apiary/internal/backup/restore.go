@@ -16,12 +16,10 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
-	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/services/audit"
 )
 
@@ -57,6 +55,13 @@ SELECT EXISTS (SELECT FROM commitlog.heads h WHERE community_id = $1 AND seq BET
 INSERT INTO ingest.event_tags (key, ord, community_id, seq, kind)
 SELECT unnest(tag_keys), ord, community_id, seq, kind FROM ingest.events
 WHERE community_id = $1 AND seq BETWEEN $2 AND $3`
+
+	// A migration that changes stored rows leaves a function for that, such as public.convert_00340(community).
+	// Before Postgres 15 anybody could create one there, and an upgraded database keeps that privilege.
+	sqlConversions = `
+SELECT array_agg(proname::text ORDER BY proname) FROM pg_proc
+WHERE pronamespace = 'public'::regnamespace AND substring(proname FROM '^convert_(\d{5})$')::bigint > $1
+    AND pg_has_role(proowner, (SELECT relowner FROM pg_class WHERE oid = 'ingest.events'::regclass), 'MEMBER')`
 
 	sqlAnalyze = `ANALYZE ingest.events, ingest.event_tags`
 
@@ -243,15 +248,16 @@ func (s *restore) run(ctx context.Context) error {
 		if err := s.verify(ctx, c); err != nil {
 			return fmt.Errorf("verify %s: %w", c.Hosts[0], err)
 		}
-		if c.ID != relayLog.ID {
-			if err := s.warnOfEscrowSecrets(ctx, s.tx, &s.archive.Manifest, c.ID); err != nil {
-				return err
-			}
+		if c.ID == relayLog.ID {
+			continue
+		}
+		if err := s.warnOfEscrowSecrets(ctx, s.tx, &s.archive.Manifest, c.ID); err != nil {
+			return err
 		}
 		if _, err := s.tx.Exec(ctx, sqlIndexTags, c.ID, 0, maxSequence); err != nil {
 			return fmt.Errorf("index tags: %w", err)
 		}
-		if err := s.checkConverted(ctx, c); err != nil {
+		if err := s.convert(ctx, c); err != nil {
 			return err
 		}
 		tag, err := s.tx.Exec(ctx, sqlDelayRetention, c.ID)
@@ -291,17 +297,18 @@ func (s *restore) rewindClock(ctx context.Context) error {
 	return err
 }
 
-// checkConverted fails if the archive was written before schema.BaselineRelease had converted a community's
-// older data. AllowDamaged does not apply, because such data shows people what they may not read.
-func (s *restore) checkConverted(ctx context.Context, c Community) error {
-	if s.archive.Schema > schema.BaselineVersion {
-		return nil
+// convert changes a community's rows as the migrations since the archive's version would have changed them.
+func (s *restore) convert(ctx context.Context, c Community) error {
+	var functions []string
+	if err := s.tx.QueryRow(ctx, sqlConversions, s.archive.Schema).Scan(&functions); err != nil {
+		return fmt.Errorf("list conversions: %w", err)
 	}
-	err := postgres.CheckConverted(ctx, s.tx, &c.ID)
-	if errors.Is(err, postgres.ErrUnconverted) {
-		return fmt.Errorf("restore %s with %s: %w", c.Hosts[0], schema.BaselineRelease, err)
+	for _, name := range functions {
+		if _, err := s.tx.Exec(ctx, `SELECT public.`+name+`($1)`, c.ID); err != nil {
+			return fmt.Errorf("convert the rows of %s with %s: %w", c.Hosts[0], name, err)
+		}
 	}
-	return err
+	return nil
 }
 
 func (s *restore) load(ctx context.Context, e entry) error {

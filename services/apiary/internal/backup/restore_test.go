@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/model/schema"
-	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -108,23 +107,10 @@ func TestOpen_ExplainsHowToConvertOldArchive(t *testing.T) {
 	f.Schema = oldestSchema - 1
 	_, err := Open(bytes.NewReader(f.encode(t)), identity)
 	require.ErrorIs(t, err, ErrTooOld)
-	require.ErrorContains(t, err, "commit fe519dc1")
+	require.ErrorContains(t, err, "commit a286d09b")
 }
 
-func TestRestore_RefusesDataThatWasStillBeingConverted(t *testing.T) {
-	relay := newRelay(t, pgtest.URL(t))
-	f := newForgery(1)
-	f.rows[2][1] = "1\n"
-	f.add("ingest.events", "seq ord author_key created_at committed_at kind size in_thread imported id pubkey body",
-		fmt.Sprintf(`1 1 0 0 infinity 44201 0 f f \\x01 \\x02 \\x%x`, `{\"title\":\"ls\",\"output\":\"x\"}`))
-	relay.AllowDamaged = true
-	err := relay.restore(f.encode(t))
-	require.ErrorIs(t, err, postgres.ErrUnconverted)
-	require.ErrorContains(t, err, "commit fe519dc1")
-	relay.requireEmpty()
-}
-
-// The archive is from "apiary backup" of commit fe519dc1, and must never be written again. Restore
+// The archive is from "apiary backup" of commit a286d09b, and must never be written again. Restore
 // compares every row and file with the archive's checksums, and verifies the audit logs.
 func TestRestore_ReadsArchiveOfTheBaseline(t *testing.T) {
 	key, err := age.ParseX25519Identity("AGE-SECRET-KEY-1PCFHPFJDV2PSVG2P8NV3YEJC75GF8CN2JFMCA3GXPR6683W6384SJGSPFH")

@@ -20,8 +20,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/bus/embedded"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/datadir"
-	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 )
@@ -160,11 +160,9 @@ func (p *process) Run(ctx context.Context, ready func()) (err error) {
 	if err := p.fitPools(ctx, database); err != nil {
 		return err
 	}
-	if err := postgres.MigrateSchema(ctx, database.Reveal()); err != nil {
+	if err := migrate.Up(ctx, database.Reveal()); err != nil {
 		return err
 	}
-	stopBuilding := buildIndexes(ctx, database, componentLog(p.env, "postgres"))
-	defer stopBuilding()
 	if p.cfg.Postgres.URL.IsSet() {
 		if err := recordExternalDatabase(p.dir); err != nil {
 			return err

@@ -71,14 +71,14 @@ type blockScan struct{ descending, byAction bool }
 const hasAction = `actions IS NOT NULL AND @action = ANY (actions)`
 
 // sqlBlocks returns the leading blocks that hold @count entries.
-var sqlBlocks = map[blockScan]func(rangeArgs) stmt.Rows[block]{
+var sqlBlocks = map[blockScan]func(rangeArgs) *stmt.Rows[block]{
 	{}:                                 declareBlocks("ASC", "true"),
 	{descending: true}:                 declareBlocks("DESC", "true"),
 	{byAction: true}:                   declareBlocks("ASC", hasAction, "blocks_actions"),
 	{descending: true, byAction: true}: declareBlocks("DESC", hasAction, "blocks_actions"),
 }
 
-func declareBlocks(order, condition string, indexes ...string) func(rangeArgs) stmt.Rows[block] {
+func declareBlocks(order, condition string, indexes ...string) func(rangeArgs) *stmt.Rows[block] {
 	return stmt.Query[rangeArgs, block](`
 SELECT first_seq, size, pruned_before, actions, entries FROM (
     SELECT *, sum(size - first_seq) OVER (ORDER BY first_seq `+order+`) - (size - first_seq) AS earlier FROM (
@@ -89,12 +89,12 @@ SELECT first_seq, size, pruned_before, actions, entries FROM (
 
 // sqlActionBound returns the start of the block with actions that follows @count others, or NULL. The key
 // is Query.Descending.
-var sqlActionBound = map[bool]func(rangeArgs) stmt.Rows[*int64]{
+var sqlActionBound = map[bool]func(rangeArgs) *stmt.Rows[*int64]{
 	false: declareActionBound("ASC"),
 	true:  declareActionBound("DESC"),
 }
 
-func declareActionBound(order string) func(rangeArgs) stmt.Rows[*int64] {
+func declareActionBound(order string) func(rangeArgs) *stmt.Rows[*int64] {
 	return stmt.Query[rangeArgs, *int64](`
 SELECT (SELECT first_seq `+inRange+` AND actions IS NOT NULL ORDER BY first_seq `+order+` OFFSET @count LIMIT 1)`,
 		stmt.Uses("blocks_pkey", "blocks_actions"))

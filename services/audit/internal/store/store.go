@@ -22,6 +22,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/sdk/auditlog"
@@ -49,7 +50,7 @@ type Store struct {
 	// OnAppend, if set, is called with the entries of each committed append.
 	OnAppend func(context.Context, []auditlog.Entry)
 
-	tips *lru.Cache[tenant.ID, tip] // the result of this replica's last append to each log
+	tips limit.Cache[tenant.ID, tip] // the result of this replica's last append to each log
 }
 
 // New returns a Store with the given DB and Secret.

@@ -82,7 +82,7 @@ type Authorizer struct {
 	timeout time.Duration
 	checks  *limit.Shares
 	lookups *limit.Shares
-	recent  *lru.Cache[communityKey, passedCheck]
+	recent  limit.Cache[communityKey, passedCheck]
 }
 
 // New returns an Authorizer that limits each RPC to timeout.

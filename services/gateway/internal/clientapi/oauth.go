@@ -11,7 +11,7 @@ import (
 // challengeBearer tells a client whose request fails where to get a token (RFC 9728, section 5.1).
 func challengeBearer(next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		metadata := httpapi.CallerFrom(r.Context()).BaseURL() + api.GetResourceMetadata.Path()
+		metadata := httpapi.CallerFrom(r.Context()).BaseURL() + api.GetResourceMetadata.Route.Path()
 		w.Header().Set("WWW-Authenticate", `Bearer resource_metadata="`+metadata+`"`)
 		next.ServeHTTP(w, r)
 	}

@@ -32,7 +32,7 @@ var toolWaits = limit.Capped(
 var errTooManyToolCalls = fault.New(fault.RateLimited, "too many concurrent tool calls").After(time.Second)
 
 // awaitPath is the start of the path of api.AwaitApproval.
-var awaitPath = strings.TrimSuffix(api.AwaitApproval.Path(), "{id}")
+var awaitPath = strings.TrimSuffix(api.AwaitApproval.Route.Path(), "{id}")
 
 // toolCall is the http.RoundTripper of one request that calls the API itself. It holds a slot of toolCalls, except
 // while it waits for a person. A few waiting agents could otherwise take every slot.

@@ -92,11 +92,11 @@ type Queue struct {
 	mu         sync.Mutex
 	waitlist   waitlist
 	tickets    map[ticketKey]*ticket
-	passes     *simplelru.LRU[ticketKey, time.Time] // the times at which they expire
-	refused    *simplelru.LRU[Client, time.Time]    // the times of the latest refusals of logins
-	releases   int64                                // from the queue, so far
-	ramping    bool                                 // a timer will call advance
-	lastReturn time.Time                            // the latest time at which a refused client is expected
+	passes     limit.Cache[ticketKey, time.Time] // the times at which they expire
+	refused    limit.Cache[Client, time.Time]    // the times of the latest refusals of logins
+	releases   int64                             // from the queue, so far
+	ramping    bool                              // a timer will call advance
+	lastReturn time.Time                         // the latest time at which a refused client is expected
 }
 
 // New returns an empty Queue.

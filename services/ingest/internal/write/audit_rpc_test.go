@@ -59,23 +59,23 @@ var unaudited = map[string]string{
 	"LeaveHuddle": "kind 48102 records it",
 	"RenewHuddle": "leases are ephemeral",
 
-	api.StartSession.Pattern:     "covered by e2e.TestSessions",
-	api.EndSession.Pattern:       "covered by e2e.TestSessions",
-	api.RevokeTokens.Pattern:     "audited like RevokeToken",
-	api.AttestAgent.Pattern:      "covered by e2e.TestSessions",
-	api.ExportKey.Pattern:        "covered by e2e.TestSessions",
-	api.ApproveLogin.Pattern:     "the session is audited when the device collects it",
-	api.DenyLogin.Pattern:        "grants nothing",
-	api.AuthorizeDevice.Pattern:  "grants nothing",
-	api.OAuthToken.Pattern:       "starts a session, which is audited like those of StartSession",
-	api.RegisterClient.Pattern:   "grants nothing",
-	api.GiveConsent.Pattern:      "is audited like CreateToken",
-	api.SetOperatorKey.Pattern:   "covered by TestServe_RemovesAReplacedOperatorKey",
-	api.KeepDelegation.Pattern:   "covered by e2e.TestDelegations",
-	api.RevokeGrant.Pattern:      "is audited like RevokeToken",
-	api.AcceptJoinPolicy.Pattern: "stateless",
-	api.ReconnectClients.Pattern: "stateless",
-	api.PreviewRetention.Pattern: "read-only",
+	api.StartSession.Route.Pattern:     "covered by e2e.TestSessions",
+	api.EndSession.Route.Pattern:       "covered by e2e.TestSessions",
+	api.RevokeTokens.Route.Pattern:     "audited like RevokeToken",
+	api.AttestAgent.Route.Pattern:      "covered by e2e.TestSessions",
+	api.ExportKey.Route.Pattern:        "covered by e2e.TestSessions",
+	api.ApproveLogin.Route.Pattern:     "the session is audited when the device collects it",
+	api.DenyLogin.Route.Pattern:        "grants nothing",
+	api.AuthorizeDevice.Pattern:        "grants nothing",
+	api.OAuthToken.Pattern:             "starts a session, which is audited like those of StartSession",
+	api.RegisterClient.Pattern:         "grants nothing",
+	api.GiveConsent.Route.Pattern:      "is audited like CreateToken",
+	api.SetOperatorKey.Route.Pattern:   "covered by TestServe_RemovesAReplacedOperatorKey",
+	api.KeepDelegation.Route.Pattern:   "covered by e2e.TestDelegations",
+	api.RevokeGrant.Pattern:            "is audited like RevokeToken",
+	api.AcceptJoinPolicy.Route.Pattern: "stateless",
+	api.ReconnectClients.Route.Pattern: "stateless",
+	api.PreviewRetention.Route.Pattern: "read-only",
 }
 
 // rpcCall is a gRPC method or an HTTP operation, bound to a request.
@@ -92,7 +92,7 @@ func call[Req proto.Message, Resp any](method func(context.Context, Req) (Resp, 
 }
 
 func operation[In, Out any](op api.Operation[In, Out], in In) rpcCall {
-	return rpcCall{op.Pattern, func(ctx context.Context, c api.Client) error {
+	return rpcCall{op.Route.Pattern, func(ctx context.Context, c api.Client) error {
 		_, err := op.Call(ctx, c, in)
 		return err
 	}}

@@ -58,7 +58,7 @@ func (c *Catalog) HasDamagedPacks(ctx context.Context) (bool, error) {
 }
 
 // An object outlasts its row by at least a minute, so a concurrent deletion does not look like damage.
-func (c *Catalog) hasDamaged(ctx context.Context, sample stmt.Rows[storedObject]) (bool, error) {
+func (c *Catalog) hasDamaged(ctx context.Context, sample *stmt.Rows[storedObject]) (bool, error) {
 	objects, err := sample.All(ctx, c.DB)
 	if err != nil {
 		return false, fmt.Errorf("sample stored objects: %w", err)

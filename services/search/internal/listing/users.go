@@ -121,7 +121,7 @@ func listed(key string) string { return `(@direct OR NOT ` + access.Retired("@co
 
 // users returns a statement that adds the profile to a page of source, whose sorted rows have a key, a role
 // and a position.
-func users(source string, options ...stmt.Option) func(usersArgs) stmt.Rows[userRow] {
+func users(source string, options ...stmt.Option) func(usersArgs) *stmt.Rows[userRow] {
 	return stmt.Query[usersArgs, userRow](access.ReaderCTE+`
 SELECT u.position, u.pubkey, u.role, (
     SELECT e.body FROM ingest.addresses a
@@ -204,7 +204,7 @@ func (s scope) list(ctx context.Context, conn *pgx.Conn, r access.Reader, q api.
 		wanted = append(wanted, key)
 	}
 	args := usersArgs{pageArgs: page, scope: s, selection: selection{Wanted: wanted}}
-	var statement func(usersArgs) stmt.Rows[userRow]
+	var statement func(usersArgs) *stmt.Rows[userRow]
 	switch {
 	case q.Search != "" || !s.Members:
 		statement = sqlByName

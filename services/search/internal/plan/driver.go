@@ -29,8 +29,6 @@ type request struct {
 	since, until, now int64
 	// rows is the number of results that fill the page.
 	rows int64
-	// oldIndexes is set by Plan.AvoidNewIndexes.
-	oldIndexes bool
 	// scope holds the reader's channels. Plan.Walk reads them for a filter without #h.
 	scope *Scope
 	// overrunAt is set by Plan.NoteOverrun.
@@ -121,15 +119,14 @@ func (q *request) scans() []scan {
 
 // withKinds returns c with byKind set if an index can serve that. Those indexes omit chat messages.
 func (q *request) withKinds(c scan) scan {
-	hasIndex := c.driver == DriverChannel || !q.oldIndexes
-	c.byKind = hasIndex && len(q.kinds) > 0 && !slices.Contains(q.kinds, nostr.KindChat) &&
+	c.byKind = len(q.kinds) > 0 && !slices.Contains(q.kinds, nostr.KindChat) &&
 		len(q.kinds)*q.values(c) <= maxPairs
 	return c
 }
 
 func (q *request) canScanByAuthor(scoped bool) bool {
 	pairs := len(q.channelsOf(scoped)) * len(q.authors())
-	return !q.oldIndexes && pairs > 0 && pairs <= maxPairs
+	return pairs > 0 && pairs <= maxPairs
 }
 
 func (q *request) channelsOf(scoped bool) []string {
@@ -177,7 +174,6 @@ func (q *request) drive(c scan) (Shape, arguments) {
 	s.Driver = c.driver
 	s.ByKind = c.byKind
 	s.ByAuthor = c.byAuthor
-	s.Unsegmented = c.driver == DriverText && (c.byKind || q.oldIndexes)
 	a := q.args
 	a["channels"] = q.channelsOf(c.scoped)
 	if c.scoped {

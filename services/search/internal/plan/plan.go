@@ -42,15 +42,6 @@ func (p *Plan) Reader() (key nostr.PubKey) {
 	return key
 }
 
-// AvoidNewIndexes replaces p with a plan that needs none of schema.Indexes, which an upgrade builds in the
-// background. Call it before Refine.
-func (p *Plan) AvoidNewIndexes() {
-	if q := p.request; q != nil && !q.oldIndexes {
-		q.oldIndexes = true
-		*p = q.plan(q.firstScan())
-	}
-}
-
 // Rows plans a query for up to limit events. The result ends with the event that brings the total
 // JSON size to maxBytes or more. It returns false if nothing can match. The filter must have no search
 // query; only Hits accepts one.

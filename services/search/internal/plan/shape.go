@@ -87,8 +87,6 @@ type Shape struct {
 	ByAuthor bool
 	// Outside is true if DriverChannel also scans the events outside channels.
 	Outside bool
-	// Unsegmented is true if DriverText uses an index that knows no time.
-	Unsegmented bool
 	// Stepped is true if the query scans recent time ranges first.
 	Stepped bool
 	// Tags is true if there are tag conditions other than the driver's.
@@ -116,7 +114,6 @@ func (s Shape) String() string {
 		{s.ByKind, ".kinds"},
 		{s.ByAuthor, ".authors"},
 		{s.Outside, ".outside"},
-		{s.Unsegmented, ".unsegmented"},
 		{s.Stepped, ".stepped"},
 		{s.Tags, "+tags"},
 		{s.Channel, "+channel"},
@@ -143,11 +140,11 @@ var statements sync.Map
 // shapes yields every reachable shape. It enumerates field combinations as the bits of a number.
 func shapes(yield func(Shape) bool) {
 	for d := range numDrivers {
-		for i := range 2048 * 6 {
+		for i := range 1024 * 3 {
 			s := Shape{
 				Driver: d, MultiValue: i&1 != 0, Tags: i&2 != 0, Channel: i&4 != 0, Audience: i&8 != 0,
 				Stepped: i&16 != 0, Paged: i&32 != 0, TopLevel: i&64 != 0, ByKind: i&128 != 0, ByAuthor: i&256 != 0,
-				Outside: i&512 != 0, Unsegmented: i&1024 != 0, out: output(i / 2048),
+				Outside: i&512 != 0, out: output(i / 1024),
 			}
 			if !possible(s) {
 				continue
@@ -161,10 +158,9 @@ func shapes(yield func(Shape) bool) {
 
 // possible reports whether a plan can have the shape s.
 func possible(s Shape) bool {
-	if s.Driver == DriverText || s.out == outHits || s.Unsegmented {
+	if s.Driver == DriverText || s.out == outHits {
 		text := Shape{Driver: DriverText, Paged: true, out: outHits, Tags: s.Tags, Channel: s.Channel, Audience: s.Audience}
 		text.ByKind = s.ByKind
-		text.Unsegmented = s.Unsegmented || s.ByKind
 		return s == text
 	}
 	if s.Stepped && (!s.Driver.canStep() || s.out != outRows) {

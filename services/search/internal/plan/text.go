@@ -257,7 +257,7 @@ func renderText(s Shape) string {
 	// Each quoted term gets the segment's prefix.
 	query := "regexp_replace(" + terms + `, '''([^'']+'')',
                 '''' || search.segment_prefix(@community, d.ord) || '\1', 'g')`
-	if s.Unsegmented {
+	if s.ByKind { // the index of profiles has no segments
 		start = "0"
 		index = "search.terms(" + columns + ")"
 		query = terms

@@ -124,7 +124,7 @@ func (p *Plan) Walk(w Walker, budget int64) (since int64, err error) {
 
 func (q *request) readScope(w Walker) error {
 	q.scope = nil
-	if q.channels != nil || q.oldIndexes || q.overrunAt == nil && len(q.tags) > 0 && isReference(q.tags[0].name) {
+	if q.channels != nil || q.overrunAt == nil && len(q.tags) > 0 && isReference(q.tags[0].name) {
 		return nil
 	}
 	scope, err := w.ReadScope(scopeStatement.sql, q.args.list(scopeStatement))

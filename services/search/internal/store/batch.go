@@ -11,7 +11,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
-	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
 
@@ -119,7 +118,7 @@ func (s *Store) runAtOnce(ctx context.Context, r reading) (h head, err error) {
 	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, onReplica bool) error {
 		h = head{}
 		r.reset()
-		if err := s.refine(ctx, conn, r.plans); err != nil {
+		if err := refine(ctx, conn, r.plans); err != nil {
 			return err
 		}
 		alone := r.hasHead && len(r.plans) == 1
@@ -142,7 +141,7 @@ func (s *Store) runAtOnce(ctx context.Context, r reading) (h head, err error) {
 // walk is like runBatch with one budget.
 func (s Snapshot) walk(ctx context.Context, r reading, budget int64) (h head, err error) {
 	r.reset()
-	if err := s.store.refine(ctx, s.conn, r.plans); err != nil {
+	if err := refine(ctx, s.conn, r.plans); err != nil {
 		return h, err
 	}
 	b := s.newBatch()
@@ -187,21 +186,9 @@ func (s Snapshot) walk(ctx context.Context, r reading, budget int64) (h head, er
 	return h, h.requirePrimary()
 }
 
-// refine lets each plan choose its driver among the indexes that exist.
-func (s *Store) refine(ctx context.Context, conn *pgx.Conn, plans []plan.Plan) error {
-	hasIndexes := s.hasIndexes.Load()
-	if !hasIndexes {
-		missing, err := postgres.MissingIndexes(ctx, conn)
-		if err != nil {
-			return err
-		}
-		hasIndexes = len(missing) == 0
-		s.hasIndexes.Store(hasIndexes)
-	}
+// refine lets each plan choose its driver.
+func refine(ctx context.Context, conn *pgx.Conn, plans []plan.Plan) error {
 	for i := range plans {
-		if !hasIndexes {
-			plans[i].AvoidNewIndexes()
-		}
 		if err := plans[i].Refine(prober(ctx, conn)); err != nil {
 			return fmt.Errorf("choose an index for plan %s: %w", plans[i].Shape, err)
 		}

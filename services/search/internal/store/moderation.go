@@ -50,7 +50,7 @@ var byOwnerLast = access.Owns("$1", "b.decided_by", "b.pubkey")
 // lists holds the query for each List. Parameters: community, limit.
 //
 // The rows are then sorted.
-var lists = [...]func(tenant.ID, int) stmt.Rows[Entry]{
+var lists = [...]func(tenant.ID, int) *stmt.Rows[Entry]{
 	BannedPubKeys: stmt.Query2[tenant.ID, int, Entry](`
 SELECT encode(pubkey, 'hex') AS value, reason FROM ingest.banned_pubkeys b
 WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())

@@ -143,10 +143,10 @@ func statements(t *testing.T) []statement {
 		{"thread_shallow", Page{Root: root, Depth: 2, Limit: planLimit}},
 		{"thread_shallow_newest", Page{Root: root, Depth: 2, NewestFirst: true, Limit: planLimit}},
 	} {
-		sql, args := c.page.statement(r, planLimit+1, MaxPageBytes).SQL()
+		sql, args := c.page.statement(r, planLimit+1, MaxPageBytes).Command.SQL()
 		list = append(list, statement{c.name, 1, plan.Plan{SQL: sql, Args: args}})
 	}
-	sql, args := sqlThreads(threadsArgs{Reader: r, IDs: []nostr.ID{root}}).SQL()
+	sql, args := sqlThreads(threadsArgs{Reader: r, IDs: []nostr.ID{root}}).Command.SQL()
 	return append(list, statement{"thread_summaries", 2, plan.Plan{SQL: sql, Args: args}})
 }
 
@@ -213,7 +213,7 @@ FROM ingest.events`, root[:])
 		{Depth: 99, Kinds: []nostr.Kind{1}},
 	} {
 		page.Root = root
-		sql, args := page.statement(r, planLimit, MaxPageBytes).SQL()
+		sql, args := page.statement(r, planLimit, MaxPageBytes).Command.SQL()
 		tree := s.explain(t, plan.Plan{SQL: sql, Args: args}, true)
 		// Allow planLimit+1 replies at each of two depths, planLimit events, and one reply and one event
 		// for the channel check.

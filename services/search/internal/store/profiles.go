@@ -48,7 +48,7 @@ WHERE e.size <= @max_profile_bytes
         WHERE c.archived_at IS NULL AND (c.access <> 'closed' OR e.added_at IS NOT NULL))
     AND NOT `+access.Banned("@community", "e.pubkey")+`
     AND NOT `+access.Vanished("@community", "e.pubkey", "e.created_at")+`
-ORDER BY e.added_at, e.pubkey LIMIT @limit`, stmt.Uses("documents_profiles", "documents_words"))
+ORDER BY e.added_at, e.pubkey LIMIT @limit`, stmt.Uses("documents_profiles"))
 
 // Profile is a kind 0 event.
 type Profile struct {

@@ -240,7 +240,7 @@ func (s *Store) Restrictions(
 }
 
 func listAsModerator[T any](
-	ctx context.Context, s *Store, community tenant.ID, actor nostr.PubKey, query stmt.Rows[T],
+	ctx context.Context, s *Store, community tenant.ID, actor nostr.PubKey, query *stmt.Rows[T],
 ) (list []T, err error) {
 	err = s.asModerator(ctx, community, actor, func(ctx context.Context, tx pgx.Tx) error {
 		list, err = query.All(ctx, tx)

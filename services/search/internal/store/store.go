@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -40,8 +39,6 @@ type Store struct {
 	bulk *limit.Shares
 	// slow limits the part of bulk that searches and long walks use.
 	slow *limit.Shares
-	// hasIndexes is true once all of schema.Indexes have been seen.
-	hasIndexes *atomic.Bool
 	// replica is nil if all reads use pool.
 	replica *Replica
 }
@@ -70,7 +67,7 @@ func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration, meter m
 	slowConns := int64(max(bulkConns/slowShare, 1))
 	return &Store{
 		Budget: plan.FullBudget, pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout, bulk: bulk,
-		WalkTimeout: queryTimeout / walkShare, hasIndexes: new(atomic.Bool),
+		WalkTimeout: queryTimeout / walkShare,
 		slow: limit.NewShares(meter, "search.slow-reads", limit.Capped(
 			limit.Cap{Per: limit.PerPerson, Max: max(slowConns/2, 1)},
 			limit.Cap{Per: limit.Total, Max: slowConns},

@@ -177,7 +177,7 @@ func scanByDepth(afterCursor, indexOrder, order string) string {
 
 // repliesOf wraps a key scan in a full statement. For each key, it returns whether the reply is
 // readable and matches, and the JSON if it starts within the first @max_bytes bytes.
-func repliesOf(scan, order, index string) func(repliesArgs) stmt.Rows[candidate] {
+func repliesOf(scan, order, index string) func(repliesArgs) *stmt.Rows[candidate] {
 	return stmt.Query[repliesArgs, candidate](access.ReaderCTE+`
 SELECT k.created_at, k.id, k.size IS NOT NULL AS matched, CASE WHEN k.before < @max_bytes THEN k.body END AS raw
 FROM (
@@ -207,7 +207,7 @@ var readableThread = `EXISTS (
             WHERE ` + access.ReadableChannel + `)`
 
 // statement returns the query that scans up to maxRows replies after p's cursor.
-func (p *Page) statement(r access.Reader, maxRows, maxBytes int) stmt.Rows[candidate] {
+func (p *Page) statement(r access.Reader, maxRows, maxBytes int) *stmt.Rows[candidate] {
 	var kinds []int32 // NULL
 	for _, k := range p.Kinds {
 		kinds = append(kinds, int32(k))

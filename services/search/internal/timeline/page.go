@@ -70,7 +70,7 @@ type sideRow struct {
 	Stopped bool
 }
 
-var sqlSides = map[side]func(sideArgs) stmt.Rows[sideRow]{
+var sqlSides = map[side]func(sideArgs) *stmt.Rows[sideRow]{
 	{false, ascending}:  declareSide(scanChannel, ascending, "events_channel"),
 	{false, descending}: declareSide(scanChannel, descending, "events_channel"),
 	{true, ascending}:   declareSide(scanThread, ascending, "replies_root"),
@@ -85,7 +85,7 @@ var sqlSides = map[side]func(sideArgs) stmt.Rows[sideRow]{
 //
 // The first scan gives up after @budget events, for example in the channel of a bot that is being erased. The
 // last row then has stopped set, and no body.
-func declareSide(source scan, direction, index string) func(sideArgs) stmt.Rows[sideRow] {
+func declareSide(source scan, direction, index string) func(sideArgs) *stmt.Rows[sideRow] {
 	near := `@arrived_at::bigint - ` + window
 	rough := source(near, endOfTime, direction)
 	bound := `(SELECT max(arrived_at) FROM rough WHERE NOT stopped)`

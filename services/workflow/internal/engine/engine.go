@@ -82,14 +82,14 @@ type Engine struct {
 	log      *slog.Logger
 	metrics  *metrics
 	webhooks *http.Client
-	versions *lru.Cache[string, *workflow.Definition]
+	versions limit.Cache[string, *workflow.Definition]
 	// triggerTime limits each community's share of HandleEvents. A token is one microsecond.
 	triggerTime *limit.Shares
 	// filterTime limits each person's share of that time. It runs on the clock of the events, so that
 	// catching up after an outage does not exhaust it.
 	filterTime *limit.Shares
 	// eventClocks holds that clock for each community. It does not go back when events are read again.
-	eventClocks *lru.Cache[tenant.ID, time.Time]
+	eventClocks limit.Cache[tenant.ID, time.Time]
 	// connections limits the loads and saves of runs to half of the pool. Triggers, schedules and requests
 	// would otherwise queue behind every executing run for each of their statements.
 	connections *limit.Shares

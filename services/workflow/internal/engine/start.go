@@ -126,7 +126,7 @@ func (w *liveWorkflow) quotaOwner() limit.QuotaOwner { return budget.QuotaOwner(
 
 func (w *liveWorkflow) runID(dedupKey string) uuid.UUID { return uuid.NewSHA1(w.Key, []byte(dedupKey)) }
 
-func (e *Engine) findWorkflows(ctx context.Context, query stmt.Rows[*liveWorkflow]) ([]*liveWorkflow, error) {
+func (e *Engine) findWorkflows(ctx context.Context, query *stmt.Rows[*liveWorkflow]) ([]*liveWorkflow, error) {
 	list, err := query.All(ctx, e.db)
 	if err != nil {
 		return nil, fmt.Errorf("find workflows: %w", err)

@@ -136,7 +136,7 @@ type channel struct {
 
 // administered returns the channel that where selects, if the caller is an admin of it or of the
 // community. It returns notFound if the caller cannot read it.
-func (s *Service) administered(ctx context.Context, query stmt.Rows[channel], notFound error) (channel, error) {
+func (s *Service) administered(ctx context.Context, query *stmt.Rows[channel], notFound error) (channel, error) {
 	ch, err := query.One(ctx, s.db)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):

@@ -57,7 +57,7 @@ UPDATE workflow.devices SET session = 'phone' RETURNING true`, f.community, user
 	isFound := func() bool {
 		tag, err := sqlPush(pushQueryArgs{
 			Community: f.community, User: user, Device: "member", Message: message, MaxAge: maxAge,
-		}).Exec(t.Context(), f.db)
+		}).Command.Exec(t.Context(), f.db)
 		require.NoError(t, err)
 		return tag.RowsAffected() > 0
 	}

@@ -27,7 +27,7 @@ type Batch struct {
 }
 
 // Rule is a statement with the text of [Delete].
-type Rule = stmt.Rows[Batch]
+type Rule = *stmt.Rows[Batch]
 
 // Delete returns a statement that deletes one batch, and returns a [Batch]. The condition
 // can refer to the table as t. A row that is updated concurrently changes its ctid, and is left for the

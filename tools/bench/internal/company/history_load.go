@@ -171,11 +171,8 @@ func (db *database) importEvents(
 	return db.settle(ctx)
 }
 
-// sqlIndexing reports whether the all-in-one still has indexes to build. It builds documents_segments last.
-// Version 0.5.0 has no function search.segment_terms, and builds none.
-const sqlIndexing = `
-SELECT to_regproc('search.segment_terms') IS NOT NULL AND to_regclass('search.documents_segments') IS NULL
-    OR EXISTS (SELECT FROM pg_index WHERE NOT indisvalid) OR EXISTS (SELECT FROM search.rebuilds)`
+// sqlIndexing reports whether search is still rebuilding its index.
+const sqlIndexing = `SELECT EXISTS (SELECT FROM search.rebuilds)`
 
 func (db *database) awaitIndexes(ctx context.Context) error {
 	for {

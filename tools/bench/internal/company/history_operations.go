@@ -259,7 +259,7 @@ func (h *ageRun) sdkReads(ctx context.Context) []read {
 		counted("CLI: count a quiet author's messages", 5, func(ctx context.Context) (int, error) {
 			var count api.Count
 			filters := []sim.Filter{{"kinds": []int{9}, "authors": h.keys(corpus.Lurker)}}
-			err := h.as(ctx, me).Call(ctx, http.MethodPost, api.CountEvents.Path(), filters, &count)
+			err := h.as(ctx, me).Call(ctx, http.MethodPost, api.CountEvents.Route.Path(), filters, &count)
 			return int(count.Count), err
 		}),
 	}

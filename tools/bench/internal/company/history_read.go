@@ -119,7 +119,7 @@ func (h *ageRun) query(ctx context.Context, name string, user int, filters ...si
 		name: name,
 		next: func(ctx context.Context, got *result) error {
 			var events []api.Event
-			err := c.Call(ctx, http.MethodPost, api.QueryEvents.Path(), filters, &events)
+			err := c.Call(ctx, http.MethodPost, api.QueryEvents.Route.Path(), filters, &events)
 			h.add(got, events)
 			return err
 		},
@@ -200,7 +200,7 @@ func (h *ageRun) page(ctx context.Context, name string, user, channel int, threa
 		name: name,
 		next: func(ctx context.Context, got *result) error {
 			var page struct{ Messages []api.Event }
-			err := c.Call(ctx, http.MethodPost, api.GetHistory.Path(), request, &page)
+			err := c.Call(ctx, http.MethodPost, api.GetHistory.Route.Path(), request, &page)
 			h.add(got, page.Messages)
 			return err
 		},
@@ -235,7 +235,7 @@ func (h *ageRun) search(
 				Hits []struct{ Event, Edit *api.Event }
 				Next string `json:"next_cursor"`
 			}
-			err := c.Call(ctx, http.MethodPost, api.SearchText.Path(), request, &page)
+			err := c.Call(ctx, http.MethodPost, api.SearchText.Route.Path(), request, &page)
 			for _, hit := range page.Hits[:min(len(page.Hits), hits-len(got.messages))] {
 				got.messages = append(got.messages, h.convert(*hit.Event, cmp.Or(hit.Edit, hit.Event).Content))
 			}

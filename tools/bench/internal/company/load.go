@@ -87,14 +87,14 @@ func load(ctx context.Context, conn *pgx.Conn, s size) error {
 	var salt []byte
 	var textIndex string
 	err := conn.QueryRow(ctx, `
-SELECT id, index_salt, seq, pg_get_indexdef('search.documents_words'::regclass)
+SELECT id, index_salt, seq, pg_get_indexdef('search.documents_segments'::regclass)
 FROM ingest.communities JOIN commitlog.heads ON community_id = id`).Scan(&l.community, &salt, &l.seq, &textIndex)
 	if err != nil {
 		return err
 	}
 	l.salt = commitlog.Salt(salt)
 	_, err = conn.Exec(ctx, `
-SET maintenance_work_mem = '512MB'; DROP INDEX search.documents_words; DELETE FROM ingest.community_members;
+SET maintenance_work_mem = '512MB'; DROP INDEX search.documents_segments; DELETE FROM ingest.community_members;
 UPDATE ingest.communities SET access = 'closed', members_due_at = now()`)
 	if err != nil {
 		return err
@@ -135,7 +135,7 @@ SELECT @community, 'staff', id FROM ingest.people JOIN ingest.group_members USIN
 INSERT INTO ingest.group_channels SELECT community_id, 1, 'staff', created_by FROM ingest.channels WHERE id = 1;
 INSERT INTO ingest.group_grants SELECT community_id, 1, pubkey FROM ingest.group_members;
 %[3]s;
-ALTER INDEX search.documents_words ALTER COLUMN 1 SET STATISTICS 0;
+ALTER INDEX search.documents_segments ALTER COLUMN 1 SET STATISTICS 0;
 ANALYZE`
 
 // add queues a row. table is a name and the columns other than community_id.

@@ -110,10 +110,10 @@ func (a *attacker) read(ctx context.Context, targets ...*place) {
 			"ALICE", a.alice.PubKey().String(), "MOLE", a.mole.PubKey.String(), "OPEN", a.general.id, "WORD", searchWord,
 		).Replace
 		for _, filter := range filters {
-			a.try(ctx, http.MethodPost, api.QueryEvents.Path(), "["+fill(filter)+"]")
+			a.try(ctx, http.MethodPost, api.QueryEvents.Route.Path(), "["+fill(filter)+"]")
 		}
 		for _, query := range []string{`"WORD"`, `"WORD in:NAME"`, `"WORD missing"`, `"WORD","channels":["CHANNEL"]`} {
-			a.try(ctx, http.MethodPost, api.SearchText.Path(), `{"query":`+fill(query)+`}`)
+			a.try(ctx, http.MethodPost, api.SearchText.Route.Path(), `{"query":`+fill(query)+`}`)
 		}
 		a.download(ctx, p)
 		a.readRepository(ctx, p)
@@ -251,7 +251,7 @@ func (a *attacker) disguised(p *place) (events []*nostr.Event) {
 
 func (a *attacker) post(ctx context.Context, event *nostr.Event) client.Response {
 	_ = a.relay.Sign(event) // sets the author and the ID, which cannot fail with an issuer
-	return a.try(ctx, http.MethodPost, api.PublishEvent.Path(), string(event.AppendJSON(nil)))
+	return a.try(ctx, http.MethodPost, api.PublishEvent.Route.Path(), string(event.AppendJSON(nil)))
 }
 
 func (a *attacker) inThread(text string) *nostr.Event {

@@ -164,7 +164,7 @@ func TestTranscript_KeepsSnapshotWithinTheRelaysLimit(t *testing.T) {
 	w.apply(acp.UpdateAgentMessageText(escaped))
 	body, err := json.Marshal(w.Progress().Trim())
 	require.NoError(t, err)
-	require.Less(t, len(body), api.RenewTurn.MaxBody)
+	require.Less(t, len(body), api.RenewTurn.Route.MaxBody)
 }
 
 func TestReadUpdates_SurvivesLargeMessages(t *testing.T) {
@@ -305,7 +305,7 @@ func FuzzReadUpdates(f *testing.F) {
 		progress := w.Progress().Trim()
 		body, err := json.Marshal(progress)
 		require.NoError(t, err)
-		require.Less(t, len(body), api.RenewTurn.MaxBody)
+		require.Less(t, len(body), api.RenewTurn.Route.MaxBody)
 		for _, step := range progress.Tools {
 			require.False(t, step.ByHarness)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 )
 
@@ -21,11 +22,11 @@ func CheckConnections(ctx context.Context, url string, needed int) error {
 
 // MigrateUp applies pending migrations and prints their names.
 func MigrateUp(ctx context.Context, url string, env command.Env) error {
-	before, err := postgres.Migrations(ctx, url)
+	before, err := migrate.List(ctx, url)
 	if err != nil {
 		return err
 	}
-	if err := postgres.Migrate(ctx, url); err != nil {
+	if err := migrate.Up(ctx, url); err != nil {
 		return err
 	}
 	applied := []string{}
@@ -42,7 +43,7 @@ func MigrateUp(ctx context.Context, url string, env command.Env) error {
 
 // MigrateStatus prints the version, state and name of each migration.
 func MigrateStatus(ctx context.Context, url string, env command.Env) error {
-	migrations, err := postgres.Migrations(ctx, url)
+	migrations, err := migrate.List(ctx, url)
 	if err != nil {
 		return err
 	}

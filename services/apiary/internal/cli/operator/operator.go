@@ -40,7 +40,7 @@ type Endpoint interface {
 // Call performs an operation. Its errors start with action, such as "archive team.example", and keep
 // their codes for fault.CodeOf.
 func Call[In, Out any](ctx context.Context, e Endpoint, action string, op api.Operation[In, Out], in In) (Out, error) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(op.Timeout, callTimeout))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(op.Route.Timeout, callTimeout))
 	defer cancel()
 	return op.Call(ctx, actionClient{e, action}, in)
 }

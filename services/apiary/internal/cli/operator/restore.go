@@ -52,9 +52,6 @@ func (c *Restore) Run(ctx context.Context, env command.Env) error {
 	}
 	bar := progress.Bytes(env.Progress(), "reading", size)
 	archive, err := c.open(io.TeeReader(in, bar))
-	if err == nil {
-		err = c.repairKeys(env, archive)
-	}
 	status := "restored"
 	switch {
 	case err != nil:
@@ -127,19 +124,6 @@ func (c *Restore) open(in io.Reader) (*backup.Archive, error) {
 		archive.Beside()
 	}
 	return archive, nil
-}
-
-// repairKeys keeps a key that was not current at the time of the backup from being restored.
-func (c *Restore) repairKeys(env command.Env, archive *backup.Archive) error {
-	err := archive.RepairKeys(c.givenKeys())
-	if err == nil {
-		return nil
-	}
-	if !c.AllowDamaged {
-		return fmt.Errorf("%w, or use --allow-damaged to continue without it", err)
-	}
-	env.Notef("warning: %v", err)
-	return nil
 }
 
 func (c *Restore) restore(ctx context.Context, env command.Env, archive *backup.Archive) error {

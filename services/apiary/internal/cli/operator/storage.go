@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/objstore/marker"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	"github.com/apiary-relay/apiary/services/apiary/internal/backup"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
@@ -161,12 +162,12 @@ func (s *storage) with(ctx context.Context, env command.Env, create bool, do fun
 			DB: db, Objects: objects, AllowDamaged: s.allowDamaged,
 			Warnf: func(format string, args ...any) { env.Notef("warning: "+format, args...) },
 		}
-		version, err := postgres.SchemaVersion(ctx, db)
+		version, err := migrate.SchemaVersion(ctx, db)
 		if err == nil && version >= schema.Version() && s.onConnect != nil {
 			s.onConnect(relay)
 		}
 		if err == nil && version == 0 && create {
-			err = postgres.Migrate(ctx, url)
+			err = migrate.Up(ctx, url)
 		}
 		if err == nil && version == schema.Version() { // package backup refuses other versions
 			err = marker.Check(ctx, db, objects, marker.Location(s.s3, mediaDir))

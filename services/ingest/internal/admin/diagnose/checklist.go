@@ -59,7 +59,7 @@ func AddChecklist(r *clusterstatus.Reporter, db *pgxpool.Pool, b *bus.Bus, relay
 			`Create one with "apiary auth keygen --relay", and rotate to it with --ingest.previous-relay-pubkey.`))
 	}
 	started := time.Now()
-	r.Probes["backups"] = query(db, func() stmt.Rows[findingRow] { return sqlBackups(schema.Version(), started) })
+	r.Probes["backups"] = query(db, func() *stmt.Rows[findingRow] { return sqlBackups(schema.Version(), started) })
 	if r.AllInOne {
 		return
 	}

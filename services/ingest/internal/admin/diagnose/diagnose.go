@@ -15,7 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
-	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
@@ -108,7 +108,7 @@ func Probes(db *pgxpool.Pool, b *bus.Bus, replicas int) map[string]clusterstatus
 	}
 }
 
-func query(db *pgxpool.Pool, statement func() stmt.Rows[findingRow]) clusterstatus.Probe {
+func query(db *pgxpool.Pool, statement func() *stmt.Rows[findingRow]) clusterstatus.Probe {
 	return func(ctx context.Context) (findings, error) {
 		rows, err := statement().All(ctx, db)
 		list := findings{}
@@ -124,24 +124,16 @@ func query(db *pgxpool.Pool, statement func() stmt.Rows[findingRow]) clusterstat
 }
 
 func checkSchema(ctx context.Context, db *pgxpool.Pool) (findings, error) {
-	err := postgres.CheckSchema(ctx, db)
-	if errors.Is(err, postgres.ErrSchemaBehind) {
+	err := migrate.CheckSchema(ctx, db)
+	if errors.Is(err, migrate.ErrSchemaBehind) {
 		return findings{clusterstatus.Error("the database schema is older than this release",
 			`Run "apiary migrate up" as the owner of the database.`)}, nil
 	}
-	if errors.Is(err, postgres.ErrSchemaTooNew) {
+	if errors.Is(err, migrate.ErrSchemaTooNew) {
 		return findings{clusterstatus.Error(err.Error(),
 			"Replace the older replicas now. They exit when they reconnect.")}, nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	missing, err := postgres.MissingIndexes(ctx, db)
-	if len(missing) == 0 {
-		return nil, err
-	}
-	return findings{clusterstatus.Warning("the indexes of this release are not built yet, so some reads are slow",
-		`Wait while "apiary serve" or "apiary migrate up" builds them. If neither is running, run the latter.`)}, nil
+	return nil, err
 }
 
 var sqlClock = stmt.Query0[time.Time](`SELECT clock_timestamp()`)

@@ -147,7 +147,7 @@ func (s *ImportServer) ExportState(
 func (s *ImportServer) eachState(
 	ctx context.Context, community tenant.ID, emit func(nostr.Kind, nostr.Tags) error,
 ) error {
-	emitList := func(k nostr.Kind, first nostr.Tag, query stmt.Rows[nostr.Tag]) error {
+	emitList := func(k nostr.Kind, first nostr.Tag, query *stmt.Rows[nostr.Tag]) error {
 		tags, err := query.All(ctx, s.Store.Pool)
 		if err != nil {
 			return fmt.Errorf("list members: %w", err)

@@ -83,7 +83,7 @@ func suspend(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 
 // liftBans runs a statement that deletes bans and returns them as liftedBan rows. It restores their
 // users' access, and bumps the ACL version if there were any.
-func liftBans(ctx context.Context, tx *txn.Tx, lift stmt.Rows[liftedBan]) error {
+func liftBans(ctx context.Context, tx *txn.Tx, lift *stmt.Rows[liftedBan]) error {
 	lifted, err := lift.All(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("lift ban: %w", err)

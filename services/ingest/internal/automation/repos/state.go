@@ -87,7 +87,7 @@ func (s *Store) PublishOutdated(ctx context.Context, limit int) (int, error) {
 	return s.publishAll(ctx, sqlOutdated(signer, limit))
 }
 
-func (s *Store) publishAll(ctx context.Context, query stmt.Rows[location]) (int, error) {
+func (s *Store) publishAll(ctx context.Context, query *stmt.Rows[location]) (int, error) {
 	var found []location
 	err := s.DB.WithConn(ctx, func(conn *pgx.Conn) (err error) {
 		found, err = query.All(ctx, conn)

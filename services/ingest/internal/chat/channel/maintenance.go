@@ -153,8 +153,8 @@ func (s *Store) SignMemberLists(ctx context.Context, limit int) (int, error) {
 // signDue signs parts of each channel returned by findQuery for which isDueQuery still returns
 // true.
 func (s *Store) signDue(
-	ctx context.Context, findQuery func(int) stmt.Rows[policy.ChannelKey],
-	isDueQuery func(tenant.ID, int64) stmt.Rows[bool], parts snapshotParts, limit int,
+	ctx context.Context, findQuery func(int) *stmt.Rows[policy.ChannelKey],
+	isDueQuery func(tenant.ID, int64) *stmt.Rows[bool], parts snapshotParts, limit int,
 ) (int, error) {
 	if !s.db.CanSign() {
 		return 0, nil

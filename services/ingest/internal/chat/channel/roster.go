@@ -336,7 +336,7 @@ func deleteMembers(ctx context.Context, tx *txn.Tx, seats []seat) ([]changedMemb
 	return writeMembers(ctx, tx, sqlDeleteMembers(tx.Community, channels, keys))
 }
 
-func writeMembers(ctx context.Context, tx *txn.Tx, write stmt.Rows[changedRow]) (changes []changedMember, err error) {
+func writeMembers(ctx context.Context, tx *txn.Tx, write *stmt.Rows[changedRow]) (changes []changedMember, err error) {
 	err = write.Each(ctx, tx.Conn, func(row changedRow) error {
 		member := Member{Key: row.PubKey, Role: row.Role}
 		changes = append(changes, changedMember{seat{row.ChannelID, member}, row.Position})

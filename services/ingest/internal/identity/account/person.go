@@ -113,7 +113,7 @@ func (row *personRow) person() Person {
 }
 
 // queryPerson runs a statement that returns personColumns. Its first parameter is the community.
-func queryPerson(ctx context.Context, r txn.Reader, query stmt.Rows[personRow]) (Person, error) {
+func queryPerson(ctx context.Context, r txn.Reader, query *stmt.Rows[personRow]) (Person, error) {
 	row, err := query.One(ctx, r.Conn)
 	p := row.person()
 	switch {

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/safehttp"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 )
@@ -50,7 +51,7 @@ var algorithms = []string{
 type directory struct {
 	http, public *http.Client
 	allowed      []string
-	cache        *lru.Cache[string, discovered]
+	cache        limit.Cache[string, discovered]
 	lookups      singleflight.Group
 }
 

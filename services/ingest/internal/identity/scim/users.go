@@ -168,7 +168,7 @@ func (users) list(ctx context.Context, r txn.Reader, q query) (page []resource, 
 		page, err = queryUsers(ctx, r, sqlUsers(r.Community, q.offset, q.limit))
 		return page, total, err
 	}
-	lookups := map[string]func(tenant.ID, string) stmt.Rows[resource]{
+	lookups := map[string]func(tenant.ID, string) *stmt.Rows[resource]{
 		"id": sqlUserByID, "username": sqlUserByName, "externalid": sqlUserByExternalID,
 	}
 	if lookups[q.attribute] == nil {
@@ -197,7 +197,7 @@ func usersByEmail(ctx context.Context, r txn.Reader, q query) (page []resource, 
 	return page, total, err
 }
 
-func queryUsers(ctx context.Context, r txn.Reader, query stmt.Rows[resource]) ([]resource, error) {
+func queryUsers(ctx context.Context, r txn.Reader, query *stmt.Rows[resource]) ([]resource, error) {
 	list, err := query.All(ctx, r.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("read users: %w", err)

@@ -11,6 +11,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -39,8 +40,8 @@ SELECT ` + postgres.Epoch + ` AS epoch, (extract(epoch FROM clock_timestamp()) *
 // transaction that could change a permission raises the version of the community's head, and whoever
 // uses a cached state must check that version in the database. It is safe for concurrent use.
 type Cache struct {
-	stamps      *lru.Cache[tenant.ID, stamp] // the latest known for each community
-	permissions *lru.Cache[permissionKey, *permissionRow]
+	stamps      limit.Cache[tenant.ID, stamp] // the latest known for each community
+	permissions limit.Cache[permissionKey, *permissionRow]
 }
 
 // NewCache returns an empty cache.

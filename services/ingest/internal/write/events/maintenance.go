@@ -117,13 +117,13 @@ func (s *Store) EraseAt(
 
 // EraseSelected erases the events that query returns, and returns their number. It holds the community lock, so
 // query should look up at most ErasePage events by their keys.
-func (s *Store) EraseSelected(ctx context.Context, community tenant.ID, query stmt.Rows[Row]) (int, error) {
+func (s *Store) EraseSelected(ctx context.Context, community tenant.ID, query *stmt.Rows[Row]) (int, error) {
 	return s.eraseLocked(ctx, community, query, func(*pgx.Batch) {})
 }
 
 // eraseLocked is like EraseSelected, and also sends the statements that queue adds.
 func (s *Store) eraseLocked(
-	ctx context.Context, community tenant.ID, query stmt.Rows[Row], queue func(*pgx.Batch),
+	ctx context.Context, community tenant.ID, query *stmt.Rows[Row], queue func(*pgx.Batch),
 ) (int, error) {
 	var list []storedEvent
 	err := s.InTx(ctx, func(conn *pgx.Conn) error {

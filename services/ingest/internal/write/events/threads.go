@@ -137,7 +137,7 @@ func (t *transaction) queueReplies(b *pgx.Batch, entries []*entry) {
 		Broadcasts: broadcasts, PubKeys: pubkeys, Created: created, Expires: expires, BegunAt: t.begunAt / 1e6,
 	})
 	if t.cfg.Key == nil || t.imported {
-		insert.Queue(b)
+		insert.Command.Queue(b)
 		return
 	}
 	isRoot := map[policy.EventKey]bool{}
@@ -156,7 +156,7 @@ func (t *transaction) queueReplies(b *pgx.Batch, entries []*entry) {
 // queueEraseReplies removes messages from their threads.
 func queueEraseReplies(b *pgx.Batch, list []storedEvent) {
 	if communities, ids := messageColumns(list); len(ids) > 0 {
-		sqlEraseReplies(communities, ids, 0).Queue(b)
+		sqlEraseReplies(communities, ids, 0).Command.Queue(b)
 		sqlEraseReplyCounts(communities, ids).Queue(b)
 	}
 }

@@ -1,4 +1,4 @@
--- A new database of release 0.5.0 (commit fe519dc1), from pg_dump. Do not edit.
+-- A new database of release 0.6.0, from pg_dump. Do not edit.
 
 CREATE SCHEMA audit;
 
@@ -57,7 +57,7 @@ CREATE FUNCTION audit.prune(community bigint) RETURNS boolean
             AND size <= (SELECT pruned_before FROM audit.blocks
                 WHERE community_id = community AND pruned_before IS NOT NULL ORDER BY first_seq DESC LIMIT 1)
             AND size <= (SELECT size FROM audit.checkpoints
-                WHERE community_id = community AND created_at < now() - interval '720 hours'
+                WHERE community_id = community AND created_at < public.confirmed_now() - interval '720 hours'
                 ORDER BY created_at DESC LIMIT 1)
         RETURNING 1
     )
@@ -421,6 +421,9 @@ BEGIN
                     AND c.community_id = p.community_id AND c.consumer = me.name AND c.seq < p.last_seq OFFSET 0)
                 AND NOT EXISTS (SELECT FROM commitlog.audit_records r
                     WHERE me.wants_audit AND p.pubkey IS NULL AND r.community_id = p.community_id OFFSET 0)
+                -- A legal hold keeps a user's files, so media could only fail until the hold is off.
+                AND NOT EXISTS (SELECT FROM ingest.communities c WHERE me.name = 'media' AND p.pubkey IS NOT NULL
+                    AND c.id = p.community_id AND c.legal_hold AND c.deleting_at IS NULL OFFSET 0)
             ORDER BY p.available_at LIMIT 100)
     LOOP
         RETURN NEXT;
@@ -555,6 +558,8 @@ CREATE TABLE ingest.banned_pubkeys (
     former_groups jsonb DEFAULT '[]'::jsonb NOT NULL,
     former_role text DEFAULT ''::text NOT NULL,
     former_channels jsonb DEFAULT '[]'::jsonb NOT NULL,
+    by_operator boolean DEFAULT false NOT NULL,
+    postponed_expiry timestamp with time zone,
     CONSTRAINT banned_pubkeys_former_role_check CHECK ((former_role = ANY (ARRAY[''::text, 'member'::text, 'guest'::text]))),
     CONSTRAINT banned_pubkeys_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
@@ -694,6 +699,7 @@ CREATE TABLE ingest.communities (
     allow_lone_transfer boolean DEFAULT false NOT NULL,
     declared text[] DEFAULT '{}'::text[] NOT NULL,
     declared_in text DEFAULT ''::text NOT NULL,
+    operator_key bytea,
     CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
     CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
     CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
@@ -812,7 +818,8 @@ CREATE TABLE ingest.events (
     traceparent text,
     body bytea NOT NULL,
     origin text
-);
+)
+WITH (autovacuum_vacuum_scale_factor='0.02');
 
 ALTER TABLE ONLY ingest.events REPLICA IDENTITY FULL;
 
@@ -995,6 +1002,8 @@ CREATE TABLE ingest.hosted_agents (
     instructions text DEFAULT ''::text NOT NULL,
     host jsonb DEFAULT '{}'::jsonb NOT NULL,
     failed boolean DEFAULT false NOT NULL,
+    shares jsonb DEFAULT '{}'::jsonb NOT NULL,
+    shares_day date DEFAULT '-infinity'::date NOT NULL,
     CONSTRAINT hosted_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
@@ -1280,6 +1289,10 @@ CREATE TABLE ingest.turns (
     reply bytea,
     fingerprint text,
     started_at timestamp with time zone,
+    person bytea,
+    worked_seconds integer DEFAULT 0 NOT NULL,
+    pushes integer DEFAULT 0 NOT NULL,
+    open_pushes text[] DEFAULT '{}'::text[] NOT NULL,
     CONSTRAINT turns_state_check CHECK ((state = ANY (ARRAY['open'::text, 'ending'::text, 'ended'::text])))
 );
 
@@ -1426,7 +1439,7 @@ $$;
 
 CREATE FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) RETURNS record
     LANGUAGE sql STABLE
-    AS $$ SELECT 160::bigint, '0.3.0' $$;
+    AS $$ SELECT 243::bigint, '0.5.0' $$;
 
 CREATE FUNCTION public.by_deadline(deadline bigint) RETURNS boolean
     LANGUAGE sql IMMUTABLE PARALLEL SAFE
@@ -1435,6 +1448,21 @@ CREATE FUNCTION public.by_deadline(deadline bigint) RETURNS boolean
 CREATE FUNCTION public.by_deadline(deadline timestamp with time zone) RETURNS boolean
     LANGUAGE sql IMMUTABLE PARALLEL SAFE
     RETURN (isfinite(deadline) IS NOT NULL);
+
+CREATE FUNCTION public.confirmed_now() RETURNS timestamp with time zone
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT coalesce(
+        (SELECT confirmed_at FROM public.apiary_clock WHERE id = 1 AND confirmed_at < now() - interval '1 minute'),
+        now())
+$$;
+
+CREATE FUNCTION public.is_backdated(stamp timestamp with time zone, cutoff timestamp with time zone) RETURNS boolean
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT EXISTS (SELECT FROM public.apiary_clock_errors
+        WHERE stamp BETWEEN first_shown AND last_shown AND stamp + hours_behind * interval '1 hour' >= cutoff)
+$$;
 
 CREATE FUNCTION public.whole_community(community_id bigint) RETURNS boolean
     LANGUAGE sql IMMUTABLE PARALLEL SAFE
@@ -1466,16 +1494,6 @@ CREATE FUNCTION search.lock_documents(community bigint) RETURNS void
     SELECT pg_advisory_xact_lock(x'74657874'::integer, hashint8(community))
 $$;
 
-CREATE FUNCTION search.record_backlog() RETURNS trigger
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$
-BEGIN
-    INSERT INTO search.backlog (community_id, seq) VALUES (NEW.community_id, NEW.seq);
-    RETURN NULL;
-END
-$$;
-
 CREATE FUNCTION search.record_deletion() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1495,6 +1513,14 @@ CREATE FUNCTION search.request_rebuild(community bigint) RETURNS void
     INSERT INTO search.rebuilds (community_id) VALUES (community)
     ON CONFLICT (community_id) DO UPDATE SET ord = DEFAULT, scanned = DEFAULT
 $$;
+
+CREATE FUNCTION search.segment_prefix(community_id bigint, ord bigint) RETURNS text
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    RETURN "left"(encode(int8send((((community_id << 7) + (ord >> 52)) << 46)), 'base64'::text), 3);
+
+CREATE FUNCTION search.segment_terms(prefix text, words text, community_id bigint, channel_id bigint, author integer) RETURNS tsvector
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    RETURN array_to_tsvector(array_remove(string_to_array((prefix || replace((((((words || ' !t'::text) || (community_id)::text) || COALESCE((' !c'::text || (channel_id)::text), ''::text)) || ' !a'::text) || (author)::text), ' '::text, (' '::text || prefix))), ' '::text), prefix));
 
 CREATE FUNCTION search.terms(words text, community_id bigint, channel_id bigint, author integer) RETURNS tsvector
     LANGUAGE sql IMMUTABLE PARALLEL SAFE
@@ -1581,6 +1607,23 @@ BEGIN
             AND NOT EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = community AND pubkey = user_key));
 END
 $$;
+
+CREATE FUNCTION workflow.current_url(community bigint, base_url text) RETURNS text
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $_$
+DECLARE
+    part text[] := regexp_match(base_url, '^(\w+://)([^/]*?)(:\d+)?(/.*)?$'); -- scheme, name, port and path
+    best text;
+BEGIN
+    SELECT h.host INTO best FROM ingest.community_hosts h WHERE h.community_id = community
+    ORDER BY h.host IN (part[2], part[2] || coalesce(part[3], '')) DESC, h.is_primary DESC, h.host LIMIT 1;
+    IF part IS NULL OR best IS NULL THEN
+        RETURN base_url;
+    END IF;
+    RETURN concat(part[1], best, CASE WHEN best !~ ':\d+$' THEN part[3] END, part[4]);
+END
+$_$;
 
 CREATE TABLE workflow.definitions (
     key uuid NOT NULL,
@@ -1751,7 +1794,8 @@ CREATE TABLE ingest.event_tags (
     community_id bigint NOT NULL,
     seq bigint NOT NULL,
     kind integer NOT NULL
-);
+)
+WITH (autovacuum_vacuum_scale_factor='0.02');
 
 ALTER TABLE ONLY ingest.event_tags REPLICA IDENTITY FULL;
 
@@ -1760,6 +1804,8 @@ CREATE TABLE ingest.vanished (
     pubkey bytea NOT NULL,
     until bigint NOT NULL,
     request_id bytea NOT NULL,
+    sweep_until bigint,
+    sweep_ord bigint DEFAULT '-1'::integer NOT NULL,
     CONSTRAINT vanished_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
@@ -2004,6 +2050,13 @@ CREATE TABLE audit.recent_keys (
     created_at timestamp with time zone DEFAULT now() NOT NULL
 );
 
+CREATE TABLE audit.signing_keys (
+    id bytea NOT NULL,
+    state text NOT NULL,
+    retired_at timestamp with time zone,
+    CONSTRAINT signing_keys_state_check CHECK ((state = ANY (ARRAY['current'::text, 'retired'::text])))
+);
+
 CREATE TABLE commitlog.arrivals (
     community_id bigint NOT NULL,
     uuid uuid NOT NULL,
@@ -2125,6 +2178,14 @@ ALTER TABLE commitlog.purges ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     CACHE 1
 );
 
+CREATE TABLE ingest.admissions (
+    community_id bigint NOT NULL,
+    sponsor bytea NOT NULL,
+    pubkey bytea NOT NULL,
+    CONSTRAINT admissions_pubkey_check CHECK ((octet_length(pubkey) = 32)),
+    CONSTRAINT admissions_sponsor_check CHECK ((octet_length(sponsor) = 32))
+);
+
 CREATE TABLE ingest.allowed_kinds (
     community_id bigint NOT NULL,
     kind integer NOT NULL,
@@ -2196,6 +2257,7 @@ ALTER TABLE ONLY ingest.attachments REPLICA IDENTITY FULL;
 CREATE TABLE ingest.backup_state (
     id integer NOT NULL,
     snapshot_at timestamp with time zone DEFAULT now() NOT NULL,
+    unfinished boolean DEFAULT false NOT NULL,
     CONSTRAINT backup_state_id_check CHECK ((id = 1))
 );
 
@@ -2271,6 +2333,12 @@ CREATE TABLE ingest.decided_reports (
     decided_by bytea NOT NULL,
     decided_at timestamp with time zone DEFAULT now() NOT NULL,
     CONSTRAINT decided_reports_target_id_check CHECK ((octet_length(target_id) = 32))
+);
+
+CREATE TABLE ingest.declaration_problems (
+    host text NOT NULL,
+    conflict text NOT NULL,
+    since timestamp with time zone DEFAULT now() NOT NULL
 );
 
 CREATE TABLE ingest.invites (
@@ -2388,7 +2456,8 @@ UNION ALL
 CREATE TABLE ingest.deleted_channels (
     community_id bigint NOT NULL,
     channel_id bigint NOT NULL,
-    deleted_at timestamp with time zone DEFAULT now() NOT NULL
+    deleted_at timestamp with time zone DEFAULT now() NOT NULL,
+    sweep_ord bigint DEFAULT '9223372036854775807'::bigint NOT NULL
 );
 
 CREATE TABLE ingest.device_logins (
@@ -2483,6 +2552,21 @@ UNION ALL
            FROM ingest.timeouts t_1
           WHERE ((t_1.community_id = a.community_id) AND (t_1.pubkey = a.owner) AND (t_1.expires_at > now()))
          OFFSET 0) t);
+
+CREATE TABLE ingest.erasures (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    ord bigint DEFAULT '-1'::integer NOT NULL,
+    output_before timestamp with time zone,
+    CONSTRAINT erasures_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE TABLE ingest.escrow_secrets (
+    id bytea NOT NULL,
+    state text NOT NULL,
+    retired_at timestamp with time zone,
+    CONSTRAINT escrow_secrets_state_check CHECK ((state = ANY (ARRAY['current'::text, 'retired'::text])))
+);
 
 CREATE VIEW ingest.event_json AS
  SELECT events.community_id,
@@ -2579,6 +2663,39 @@ CREATE TABLE ingest.key_notices (
     CONSTRAINT key_notices_replacement_check CHECK ((octet_length(replacement) = 32))
 );
 
+CREATE TABLE ingest.operator_keys (
+    id bytea NOT NULL,
+    state text NOT NULL,
+    retired_at timestamp with time zone,
+    CONSTRAINT operator_keys_state_check CHECK ((state = ANY (ARRAY['current'::text, 'retired'::text])))
+);
+
+CREATE TABLE ingest.relay_keys (
+    pubkey bytea NOT NULL,
+    state text NOT NULL,
+    active_until timestamp with time zone,
+    retired_at timestamp with time zone,
+    CONSTRAINT relay_keys_pubkey_check CHECK ((octet_length(pubkey) = 32)),
+    CONSTRAINT relay_keys_state_check CHECK ((state = ANY (ARRAY['current'::text, 'retired'::text, 'stray'::text])))
+);
+
+CREATE VIEW ingest.key_rotations AS
+ SELECT 'relay key'::text AS name,
+    relay_keys.retired_at
+   FROM ingest.relay_keys
+UNION ALL
+ SELECT 'escrow secret'::text AS name,
+    escrow_secrets.retired_at
+   FROM ingest.escrow_secrets
+UNION ALL
+ SELECT 'operator key'::text AS name,
+    operator_keys.retired_at
+   FROM ingest.operator_keys
+UNION ALL
+ SELECT 'audit key'::text AS name,
+    signing_keys.retired_at
+   FROM audit.signing_keys;
+
 CREATE TABLE ingest.moderation_actions (
     community_id bigint NOT NULL,
     id bigint NOT NULL,
@@ -2619,14 +2736,6 @@ CREATE TABLE ingest.reactions (
     pubkey bytea NOT NULL,
     emoji bytea NOT NULL,
     id bytea NOT NULL
-);
-
-CREATE TABLE ingest.relay_keys (
-    pubkey bytea NOT NULL,
-    state text NOT NULL,
-    active_until timestamp with time zone,
-    CONSTRAINT relay_keys_pubkey_check CHECK ((octet_length(pubkey) = 32)),
-    CONSTRAINT relay_keys_state_check CHECK ((state = ANY (ARRAY['current'::text, 'retired'::text, 'stray'::text])))
 );
 
 CREATE TABLE ingest.reminders (
@@ -2817,6 +2926,13 @@ CREATE VIEW media.live_blobs AS
           WHERE ((u.community_id = b.community_id) AND (u.sha256 = b.sha256))
          OFFSET 0));
 
+CREATE TABLE media.object_store (
+    id integer NOT NULL,
+    marker text NOT NULL,
+    location text NOT NULL,
+    CONSTRAINT object_store_id_check CHECK ((id = 1))
+);
+
 CREATE TABLE media.packs (
     community_id bigint NOT NULL,
     repository text NOT NULL COLLATE pg_catalog."C",
@@ -2934,6 +3050,19 @@ CREATE VIEW media.turn_repositories AS
          OFFSET 0) asker ON (true))
   WHERE (media.readers_may_clone(t.community_id, r.channel_id, t.channel_id) AND ((ch.visibility = 'open'::text) OR (asker.role IS NOT NULL)) AND ((t.repositories IS NULL) OR (array_position(t.repositories, r.name) IS NOT NULL)));
 
+CREATE TABLE public.apiary_clock (
+    id integer NOT NULL,
+    confirmed_at timestamp with time zone NOT NULL,
+    agreed_at timestamp with time zone NOT NULL,
+    CONSTRAINT apiary_clock_id_check CHECK ((id = 1))
+);
+
+CREATE TABLE public.apiary_clock_errors (
+    hours_behind integer NOT NULL,
+    first_shown timestamp with time zone NOT NULL,
+    last_shown timestamp with time zone NOT NULL
+);
+
 CREATE TABLE public.apiary_definitions (
     hash text NOT NULL
 );
@@ -2945,6 +3074,10 @@ ALTER TABLE public.apiary_migrations ALTER COLUMN id ADD GENERATED BY DEFAULT AS
     NO MINVALUE
     NO MAXVALUE
     CACHE 1
+);
+
+CREATE TABLE public.apiary_retired_service_keys (
+    id bytea NOT NULL
 );
 
 CREATE TABLE search.backlog (
@@ -3082,6 +3215,18 @@ CREATE TABLE workflow.email_codes (
     attempts integer DEFAULT 0 NOT NULL,
     created_at timestamp with time zone DEFAULT now() NOT NULL
 );
+
+CREATE VIEW workflow.exported_subscribers AS
+ SELECT s.community_id,
+    s.pubkey,
+    s.preferences,
+    ( SELECT a.address
+           FROM workflow.email_addresses a
+          WHERE ((a.pubkey = s.pubkey) AND (a.community_id = s.community_id))) AS email,
+    ARRAY( SELECT d.name
+           FROM workflow.devices d
+          WHERE ((d.pubkey = s.pubkey) AND (d.community_id = s.community_id))) AS devices
+   FROM workflow.subscribers s;
 
 CREATE VIEW workflow.group_members AS
  SELECT group_members.community_id,
@@ -3261,8 +3406,10 @@ INSERT INTO commitlog.consumers VALUES ('audit', true, true, false);
 INSERT INTO commitlog.consumers VALUES ('media', false, false, false);
 INSERT INTO commitlog.consumers VALUES ('workflow', true, false, false);
 
-INSERT INTO ingest.backup_state VALUES (1, '2026-12-31 05:40:16.332091+00');
+INSERT INTO ingest.backup_state VALUES (1, '2027-01-01 01:01:57.508155+00', false);
 
+INSERT INTO public.apiary_definitions VALUES ('637a5db2b2ebf61ac888ed916d8fe63d');
+INSERT INTO public.apiary_definitions VALUES ('caa8377c29602288d4a9f1382feb64c6');
 INSERT INTO public.apiary_definitions VALUES ('e3b1fc4acf2e9a0b1bdc1bd405c3405b');
 INSERT INTO public.apiary_definitions VALUES ('f7044b460791ef065eac4006a24ca3b6');
 INSERT INTO public.apiary_definitions VALUES ('afcbbddbb26c8763f4c695bdda6e958e');
@@ -3300,7 +3447,7 @@ INSERT INTO public.apiary_definitions VALUES ('2cc9f4d58581a3f77e99432971fab013'
 INSERT INTO public.apiary_definitions VALUES ('3dac2d13c0750869a6f164edac01442d');
 INSERT INTO public.apiary_definitions VALUES ('b04349468d90c02d6604bbae85d4d4d3');
 INSERT INTO public.apiary_definitions VALUES ('411597243f944f1b507dd1c6ace209ce');
-INSERT INTO public.apiary_definitions VALUES ('b1fd489b434449f20e93ffde8d4f5e48');
+INSERT INTO public.apiary_definitions VALUES ('97cb918600d9ef937764b8e1035fb6ac');
 INSERT INTO public.apiary_definitions VALUES ('2f4d2f56d33c12e7bf322d85b41ffb33');
 INSERT INTO public.apiary_definitions VALUES ('ab294d331a47447e16deb04a97866a4e');
 INSERT INTO public.apiary_definitions VALUES ('91e79ef8ee2d234b7db0485ce4166e55');
@@ -3310,7 +3457,7 @@ INSERT INTO public.apiary_definitions VALUES ('dfd8dca229199ec9fc1b62a286b77652'
 INSERT INTO public.apiary_definitions VALUES ('e32f6673c338c55de59056a89ed5fd20');
 INSERT INTO public.apiary_definitions VALUES ('ff8856f7e7f065a5bd8fa967347d1ea2');
 INSERT INTO public.apiary_definitions VALUES ('ace222fad97eac72c9dfa24454846d1a');
-INSERT INTO public.apiary_definitions VALUES ('ec263e2a5b7ab1d32f06ad037b6bcb27');
+INSERT INTO public.apiary_definitions VALUES ('3ec6e1bb47f6bd7a2ec620ee5e22e587');
 INSERT INTO public.apiary_definitions VALUES ('2c95245e73e1022716fda65a161a3f37');
 INSERT INTO public.apiary_definitions VALUES ('7cd797046c78d0b55141279de6c7d237');
 INSERT INTO public.apiary_definitions VALUES ('9dda81d85cbbe4a083e0d9c614433fae');
@@ -3345,15 +3492,14 @@ INSERT INTO public.apiary_definitions VALUES ('9def35b38584b8afa90a3181c8487d3d'
 INSERT INTO public.apiary_definitions VALUES ('4a6de81ea44e53ff1fa2c04a9fdf1aba');
 INSERT INTO public.apiary_definitions VALUES ('f66ee763676bc84d09495be586575a8e');
 INSERT INTO public.apiary_definitions VALUES ('b567fad227a3ca69ee9ba740f8ea08ea');
-INSERT INTO public.apiary_definitions VALUES ('c217fa9134b4577efeb74ecd67a3f2c7');
-INSERT INTO public.apiary_definitions VALUES ('e6acee46bd30b1a0ac1836b2764128cf');
 INSERT INTO public.apiary_definitions VALUES ('833a3b44b70e5de6763b56b6714ca08c');
 INSERT INTO public.apiary_definitions VALUES ('423cf98f4907b43c39486bf45b4e6460');
 INSERT INTO public.apiary_definitions VALUES ('2767bece319791d42f7552e065cb6b06');
 INSERT INTO public.apiary_definitions VALUES ('2e40e8903fd0aaa1625a8dc9cd2d35d8');
 INSERT INTO public.apiary_definitions VALUES ('a2d5a5da712700150a3e6448aa93b0a6');
-INSERT INTO public.apiary_definitions VALUES ('a8118b53fe220984f54fed5aaacd7115');
+INSERT INTO public.apiary_definitions VALUES ('b3f1b641f81efc464c35f8cc9ea69a1f');
 INSERT INTO public.apiary_definitions VALUES ('909226f52c6aa7bd515dc49186877661');
+INSERT INTO public.apiary_definitions VALUES ('62ea13f96910140cae592c7ad3d34cac');
 INSERT INTO public.apiary_definitions VALUES ('3ad7a95364f422df383d20d21a8129f4');
 INSERT INTO public.apiary_definitions VALUES ('644040ca8eab307fbe807abeb0cb9aa1');
 INSERT INTO public.apiary_definitions VALUES ('fa476aa70c3d6ba6e251a0cc6137cd9e');
@@ -3395,6 +3541,8 @@ INSERT INTO public.apiary_definitions VALUES ('aba5a3ede76212cf4f313a83cc3b7caa'
 INSERT INTO public.apiary_definitions VALUES ('485601d328ff52b847d652cc4fe842af');
 INSERT INTO public.apiary_definitions VALUES ('da12df2355e2b129f2a53171ad5517ec');
 INSERT INTO public.apiary_definitions VALUES ('61b99b4ac488dd9c7143c19d72e13a3c');
+INSERT INTO public.apiary_definitions VALUES ('60753b412cbb2a7138b167b033357187');
+INSERT INTO public.apiary_definitions VALUES ('ee7572cd1a13b1612071f879f81ac7d6');
 INSERT INTO public.apiary_definitions VALUES ('4852cb36f6f47022e246827357309424');
 INSERT INTO public.apiary_definitions VALUES ('5f7942b41c905bffdad30650d55fb916');
 INSERT INTO public.apiary_definitions VALUES ('428f1f12dbc52e85aa389c53a56b9427');
@@ -3436,26 +3584,34 @@ INSERT INTO public.apiary_definitions VALUES ('132c1e8b0096caae27f7e02c0857bd10'
 INSERT INTO public.apiary_definitions VALUES ('e4948b165d029d13319055080278e0db');
 INSERT INTO public.apiary_definitions VALUES ('58e4af211d935305b7fc2e76b530c139');
 
-INSERT INTO public.apiary_migrations VALUES (1, 0, true, '2026-12-31 05:40:16.28982');
-INSERT INTO public.apiary_migrations VALUES (2, 111, true, '2026-12-31 05:40:16.330801');
-INSERT INTO public.apiary_migrations VALUES (3, 194, true, '2026-12-31 05:40:16.332091');
-INSERT INTO public.apiary_migrations VALUES (4, 195, true, '2026-12-31 05:40:16.544437');
-INSERT INTO public.apiary_migrations VALUES (5, 198, true, '2026-12-31 05:40:16.548828');
-INSERT INTO public.apiary_migrations VALUES (6, 210, true, '2026-12-31 05:40:16.550806');
-INSERT INTO public.apiary_migrations VALUES (7, 230, true, '2026-12-31 05:40:16.553841');
-INSERT INTO public.apiary_migrations VALUES (8, 231, true, '2026-12-31 05:40:16.558421');
-INSERT INTO public.apiary_migrations VALUES (9, 240, true, '2026-12-31 05:40:16.55984');
-INSERT INTO public.apiary_migrations VALUES (10, 241, true, '2026-12-31 05:40:16.561103');
-INSERT INTO public.apiary_migrations VALUES (11, 243, true, '2026-12-31 05:40:16.710196');
+INSERT INTO public.apiary_migrations VALUES (1, 0, true, '2027-01-01 01:01:57.422564');
+INSERT INTO public.apiary_migrations VALUES (2, 111, true, '2027-01-01 01:01:57.505298');
+INSERT INTO public.apiary_migrations VALUES (3, 243, true, '2027-01-01 01:01:57.508155');
+INSERT INTO public.apiary_migrations VALUES (4, 244, true, '2027-01-01 01:01:57.853855');
+INSERT INTO public.apiary_migrations VALUES (5, 250, true, '2027-01-01 01:01:57.857722');
+INSERT INTO public.apiary_migrations VALUES (6, 251, true, '2027-01-01 01:01:57.866976');
+INSERT INTO public.apiary_migrations VALUES (7, 260, true, '2027-01-01 01:01:57.870929');
+INSERT INTO public.apiary_migrations VALUES (8, 261, true, '2027-01-01 01:01:57.885774');
+INSERT INTO public.apiary_migrations VALUES (9, 270, true, '2027-01-01 01:01:57.892725');
+INSERT INTO public.apiary_migrations VALUES (10, 271, true, '2027-01-01 01:01:57.902167');
+INSERT INTO public.apiary_migrations VALUES (11, 280, true, '2027-01-01 01:01:57.90806');
+INSERT INTO public.apiary_migrations VALUES (12, 290, true, '2027-01-01 01:01:57.914646');
+INSERT INTO public.apiary_migrations VALUES (13, 291, true, '2027-01-01 01:01:57.922727');
+INSERT INTO public.apiary_migrations VALUES (14, 300, true, '2027-01-01 01:01:57.925258');
+INSERT INTO public.apiary_migrations VALUES (15, 320, true, '2027-01-01 01:01:57.929439');
+INSERT INTO public.apiary_migrations VALUES (16, 325, true, '2027-01-01 01:01:57.937311');
+INSERT INTO public.apiary_migrations VALUES (17, 326, true, '2027-01-01 01:01:57.940512');
+INSERT INTO public.apiary_migrations VALUES (18, 327, true, '2027-01-01 01:01:57.947602');
+INSERT INTO public.apiary_migrations VALUES (19, 329, true, '2027-01-01 01:01:58.264901');
 
-INSERT INTO workflow.river_migration VALUES ('main', 1, '2026-12-31 05:40:16.299504+00');
-INSERT INTO workflow.river_migration VALUES ('main', 2, '2026-12-31 05:40:16.303635+00');
-INSERT INTO workflow.river_migration VALUES ('main', 3, '2026-12-31 05:40:16.311854+00');
-INSERT INTO workflow.river_migration VALUES ('main', 4, '2026-12-31 05:40:16.313156+00');
-INSERT INTO workflow.river_migration VALUES ('main', 5, '2026-12-31 05:40:16.316705+00');
-INSERT INTO workflow.river_migration VALUES ('main', 6, '2026-12-31 05:40:16.323608+00');
-INSERT INTO workflow.river_migration VALUES ('main', 7, '2026-12-31 05:40:16.325421+00');
-INSERT INTO workflow.river_migration VALUES ('main', 8, '2026-12-31 05:40:16.330024+00');
+INSERT INTO workflow.river_migration VALUES ('main', 1, '2027-01-01 01:01:57.44022+00');
+INSERT INTO workflow.river_migration VALUES ('main', 2, '2027-01-01 01:01:57.447756+00');
+INSERT INTO workflow.river_migration VALUES ('main', 3, '2027-01-01 01:01:57.464947+00');
+INSERT INTO workflow.river_migration VALUES ('main', 4, '2027-01-01 01:01:57.467463+00');
+INSERT INTO workflow.river_migration VALUES ('main', 5, '2027-01-01 01:01:57.475507+00');
+INSERT INTO workflow.river_migration VALUES ('main', 6, '2027-01-01 01:01:57.490134+00');
+INSERT INTO workflow.river_migration VALUES ('main', 7, '2027-01-01 01:01:57.49425+00');
+INSERT INTO workflow.river_migration VALUES ('main', 8, '2027-01-01 01:01:57.503693+00');
 
 SELECT pg_catalog.setval('commitlog.audit_records_id_seq', 1, false);
 
@@ -3471,7 +3627,7 @@ SELECT pg_catalog.setval('ingest.communities_id_seq', 1, false);
 
 SELECT pg_catalog.setval('ingest.moderation_actions_id_seq', 1, false);
 
-SELECT pg_catalog.setval('public.apiary_migrations_id_seq', 11, true);
+SELECT pg_catalog.setval('public.apiary_migrations_id_seq', 19, true);
 
 SELECT pg_catalog.setval('search.backlog_position_seq', 1, false);
 
@@ -3492,6 +3648,9 @@ ALTER TABLE ONLY audit.logs
 
 ALTER TABLE ONLY audit.recent_keys
     ADD CONSTRAINT recent_keys_pkey PRIMARY KEY (community_id, key);
+
+ALTER TABLE ONLY audit.signing_keys
+    ADD CONSTRAINT signing_keys_pkey PRIMARY KEY (id);
 
 ALTER TABLE ONLY commitlog.arrivals
     ADD CONSTRAINT arrivals_pkey PRIMARY KEY (community_id);
@@ -3531,6 +3690,9 @@ ALTER TABLE ONLY ingest.address_tombstones
 
 ALTER TABLE ONLY ingest.addresses
     ADD CONSTRAINT addresses_pkey PRIMARY KEY (community_id, kind, pubkey, d);
+
+ALTER TABLE ONLY ingest.admissions
+    ADD CONSTRAINT admissions_pkey PRIMARY KEY (community_id, sponsor, pubkey);
 
 ALTER TABLE ONLY ingest.allowed_kinds
     ADD CONSTRAINT allowed_kinds_pkey PRIMARY KEY (community_id, kind);
@@ -3577,11 +3739,20 @@ ALTER TABLE ONLY ingest.community_members
 ALTER TABLE ONLY ingest.decided_reports
     ADD CONSTRAINT decided_reports_pkey PRIMARY KEY (community_id, target_id);
 
+ALTER TABLE ONLY ingest.declaration_problems
+    ADD CONSTRAINT declaration_problems_pkey PRIMARY KEY (host);
+
 ALTER TABLE ONLY ingest.deleted_channels
     ADD CONSTRAINT deleted_channels_pkey PRIMARY KEY (community_id, channel_id);
 
 ALTER TABLE ONLY ingest.device_logins
     ADD CONSTRAINT device_logins_pkey PRIMARY KEY (community_id, user_code);
+
+ALTER TABLE ONLY ingest.erasures
+    ADD CONSTRAINT erasures_pkey PRIMARY KEY (community_id, pubkey);
+
+ALTER TABLE ONLY ingest.escrow_secrets
+    ADD CONSTRAINT escrow_secrets_pkey PRIMARY KEY (id);
 
 ALTER TABLE ONLY ingest.event_usage
     ADD CONSTRAINT event_usage_pkey PRIMARY KEY (community_id);
@@ -3621,6 +3792,9 @@ ALTER TABLE ONLY ingest.moderation_actions
 
 ALTER TABLE ONLY ingest.names
     ADD CONSTRAINT names_pkey PRIMARY KEY (community_id, pubkey, from_provider);
+
+ALTER TABLE ONLY ingest.operator_keys
+    ADD CONSTRAINT operator_keys_pkey PRIMARY KEY (id);
 
 ALTER TABLE ONLY ingest.people
     ADD CONSTRAINT people_pkey PRIMARY KEY (id, community_id);
@@ -3688,17 +3862,29 @@ ALTER TABLE ONLY media.garbage
 ALTER TABLE ONLY media.key_usage
     ADD CONSTRAINT key_usage_pkey PRIMARY KEY (community_id, pubkey);
 
+ALTER TABLE ONLY media.object_store
+    ADD CONSTRAINT object_store_pkey PRIMARY KEY (id);
+
 ALTER TABLE ONLY media.packs
     ADD CONSTRAINT packs_pkey PRIMARY KEY (community_id, repository, object_key);
 
 ALTER TABLE ONLY media.repositories
     ADD CONSTRAINT repositories_pkey PRIMARY KEY (name, community_id);
 
+ALTER TABLE ONLY public.apiary_clock_errors
+    ADD CONSTRAINT apiary_clock_errors_pkey PRIMARY KEY (hours_behind);
+
+ALTER TABLE ONLY public.apiary_clock
+    ADD CONSTRAINT apiary_clock_pkey PRIMARY KEY (id);
+
 ALTER TABLE ONLY public.apiary_definitions
     ADD CONSTRAINT apiary_definitions_pkey PRIMARY KEY (hash);
 
 ALTER TABLE ONLY public.apiary_migrations
     ADD CONSTRAINT apiary_migrations_pkey PRIMARY KEY (id);
+
+ALTER TABLE ONLY public.apiary_retired_service_keys
+    ADD CONSTRAINT apiary_retired_service_keys_pkey PRIMARY KEY (id);
 
 ALTER TABLE ONLY search.backlog
     ADD CONSTRAINT backlog_pkey PRIMARY KEY ("position");
@@ -3780,6 +3966,8 @@ CREATE INDEX checkpoints_time ON audit.checkpoints USING btree (community_id, cr
 
 CREATE INDEX recent_keys_time ON audit.recent_keys USING btree (created_at);
 
+CREATE UNIQUE INDEX signing_keys_current ON audit.signing_keys USING btree (state) WHERE (state = 'current'::text);
+
 CREATE UNIQUE INDEX arrivals_unfinished ON commitlog.arrivals USING btree (uuid) WHERE (NOT arrived);
 
 CREATE INDEX purges_community ON commitlog.purges USING btree (community_id) WHERE (pubkey IS NULL);
@@ -3860,15 +4048,23 @@ CREATE INDEX deleted_channels_time ON ingest.deleted_channels USING btree (delet
 
 CREATE INDEX device_logins_expiry ON ingest.device_logins USING btree (expires_at) WHERE public.by_deadline(expires_at);
 
+CREATE UNIQUE INDEX escrow_secrets_current ON ingest.escrow_secrets USING btree (state) WHERE (state = 'current'::text);
+
 CREATE INDEX event_tags_action ON ingest.event_tags USING btree (key, ord) WHERE (kind = ANY (ARRAY[40007, 46010]));
 
 CREATE INDEX event_tags_key ON ingest.event_tags USING btree (key, ord);
+
+CREATE INDEX event_tags_kind ON ingest.event_tags USING btree (((key + 0)), NULLIF(kind, 9), ord) WHERE (NULLIF(kind, 9) IS NOT NULL);
 
 CREATE INDEX events_arrival ON ingest.events USING btree (community_id, channel_id, ingest.arrival(created_at, committed_at, imported), seq) WHERE ((kind = ANY (ARRAY[9, 40002, 40008, 45001, 45003, 46010, 48100])) AND (NOT in_thread) AND (channel_id IS NOT NULL));
 
 CREATE INDEX events_author ON ingest.events USING btree (community_id, author_key, ord) WHERE (author_key IS NOT NULL);
 
+CREATE INDEX events_author_kind ON ingest.events USING btree (author_key, NULLIF(kind, 9), ((community_id + 0)), ord) WHERE ((author_key IS NOT NULL) AND (NULLIF(kind, 9) IS NOT NULL));
+
 CREATE INDEX events_channel ON ingest.events USING btree (community_id, channel_id, in_thread, ord) WHERE (channel_id IS NOT NULL);
+
+CREATE INDEX events_channel_author ON ingest.events USING btree (((channel_id + 0)), author_key, ord) WHERE (((channel_id + 0) IS NOT NULL) AND (author_key IS NOT NULL));
 
 CREATE INDEX events_channel_kind ON ingest.events USING btree (community_id, channel_id, NULLIF(kind, 9), ord) WHERE ((channel_id IS NOT NULL) AND (NULLIF(kind, 9) IS NOT NULL));
 
@@ -3877,6 +4073,8 @@ CREATE INDEX events_expiry ON ingest.events USING btree (community_id, expires_a
 CREATE UNIQUE INDEX events_id ON ingest.events USING btree (community_id, id) WHERE (id IS NOT NULL);
 
 CREATE INDEX events_kind ON ingest.events USING btree (community_id, kind, ord) WHERE ((kind IS NOT NULL) AND (ord IS NOT NULL));
+
+CREATE INDEX events_outside ON ingest.events USING btree (((community_id + 0)), ((kind + 0)), ord) WHERE ((channel_id IS NULL) AND ((kind + 0) IS NOT NULL));
 
 CREATE UNIQUE INDEX events_pkey ON ingest.events USING btree (community_id, seq) WHERE (seq IS NOT NULL);
 
@@ -3915,6 +4113,8 @@ CREATE UNIQUE INDEX invites_pkey ON ingest.invites USING btree (community_id, co
 CREATE INDEX leases_until ON ingest.leases USING btree (until) WHERE (until > '-infinity'::timestamp with time zone);
 
 CREATE INDEX names_skeleton ON ingest.names USING btree (community_id, skeleton, from_provider DESC, since) WHERE (skeleton IS NOT NULL);
+
+CREATE UNIQUE INDEX operator_keys_current ON ingest.operator_keys USING btree (state) WHERE (state = 'current'::text);
 
 CREATE INDEX people_community ON ingest.people USING btree (community_id, id) WHERE public.whole_community(community_id);
 
@@ -3976,11 +4176,15 @@ CREATE UNIQUE INDEX turns_id ON ingest.turns USING btree (id, community_id) WHER
 
 CREATE INDEX turns_overdue ON ingest.turns USING btree (community_id) WHERE ((state = 'ending'::text) OR ((state = 'open'::text) AND (attempts >= 3)));
 
+CREATE INDEX turns_person ON ingest.turns USING btree (person, community_id, created_at) WHERE (person IS NOT NULL);
+
 CREATE INDEX turns_unfinished ON ingest.turns USING btree (community_id, agent, created_at) WHERE ((state <> 'ended'::text) AND (agent IS NOT NULL));
 
 CREATE INDEX used_auth_events_expiry ON ingest.used_auth_events USING btree (expires_at);
 
 CREATE INDEX used_operator_auth_events_expiry ON ingest.used_operator_auth_events USING btree (expires_at);
+
+CREATE INDEX vanished_unswept ON ingest.vanished USING btree (community_id) WHERE ((sweep_until IS DISTINCT FROM until) OR (sweep_ord >= 0));
 
 CREATE INDEX garbage_due ON media.garbage USING btree (due_at);
 
@@ -3999,6 +4203,12 @@ CREATE UNIQUE INDEX uploads_pkey ON media.uploads USING btree (community_id, sha
 CREATE INDEX uploads_pubkey ON media.uploads USING btree (pubkey, community_id, uploaded_at, sha256) WHERE (uploaded_at IS NOT NULL);
 
 CREATE INDEX documents_edit ON search.documents USING btree (edit_id) WHERE (edit_id IS NOT NULL);
+
+CREATE INDEX documents_profiles ON search.documents USING gin (search.terms(words, community_id, channel_id, author)) WITH (fastupdate=off) WHERE (kind = 0);
+ALTER INDEX search.documents_profiles ALTER COLUMN 1 SET STATISTICS 0;
+
+CREATE INDEX documents_segments ON search.documents USING gin (search.segment_terms(search.segment_prefix(community_id, ord), words, community_id, channel_id, author)) WITH (gin_pending_list_limit='64');
+ALTER INDEX search.documents_segments ALTER COLUMN 1 SET STATISTICS 0;
 
 CREATE UNIQUE INDEX documents_time ON search.documents USING btree (community_id, ord, seq);
 
@@ -4109,8 +4319,6 @@ CREATE TRIGGER mark_widened BEFORE UPDATE OF visibility, closed ON ingest.channe
 
 CREATE TRIGGER mark_widened AFTER UPDATE OF access ON ingest.communities FOR EACH ROW WHEN (((old.access <> new.access) AND ((old.access = 'closed'::text) OR (new.access = 'public'::text)) AND (current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text))) EXECUTE FUNCTION ingest.mark_widened();
 
-CREATE TRIGGER record_backlog AFTER INSERT ON ingest.events FOR EACH ROW WHEN ((new.kind = ANY (ARRAY[40008, 40100]))) EXECUTE FUNCTION search.record_backlog();
-
 CREATE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW WHEN ((old.kind = ANY (ARRAY[0, 1, 9, 11, 1063, 1111, 1618, 1621, 30023, 40002, 40003, 40008, 40100, 45001, 45003]))) EXECUTE FUNCTION search.record_deletion();
 
 CREATE TRIGGER remove_event AFTER DELETE ON ingest.events FOR EACH ROW EXECUTE FUNCTION commitlog.remove_event();
@@ -4191,6 +4399,9 @@ ALTER TABLE ONLY commitlog.histories
 ALTER TABLE ONLY commitlog.purges
     ADD CONSTRAINT purges_consumer_fkey FOREIGN KEY (consumer) REFERENCES commitlog.consumers(name) ON DELETE CASCADE;
 
+ALTER TABLE ONLY ingest.admissions
+    ADD CONSTRAINT admissions_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
 ALTER TABLE ONLY ingest.agents
     ADD CONSTRAINT agents_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
@@ -4238,6 +4449,9 @@ ALTER TABLE ONLY ingest.deleted_channels
 
 ALTER TABLE ONLY ingest.device_logins
     ADD CONSTRAINT device_logins_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.erasures
+    ADD CONSTRAINT erasures_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.event_usage
     ADD CONSTRAINT event_usage_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
@@ -4479,6 +4693,7 @@ GRANT SELECT ON TABLE ingest.agents TO apiary_media;
 
 REVOKE ALL ON FUNCTION ingest.backup_running() FROM PUBLIC;
 GRANT ALL ON FUNCTION ingest.backup_running() TO apiary_media;
+GRANT ALL ON FUNCTION ingest.backup_running() TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.banned_events TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.banned_events TO apiary_search;
@@ -4585,8 +4800,6 @@ GRANT ALL ON FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT rel
 REVOKE ALL ON FUNCTION search.lock_documents(community bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION search.lock_documents(community bigint) TO apiary_search;
 
-REVOKE ALL ON FUNCTION search.record_backlog() FROM PUBLIC;
-
 REVOKE ALL ON FUNCTION search.record_deletion() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION search.request_rebuild(community bigint) FROM PUBLIC;
@@ -4604,6 +4817,9 @@ GRANT ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, us
 
 REVOKE ALL ON FUNCTION workflow.community_role(community bigint, user_key bytea) FROM PUBLIC;
 GRANT ALL ON FUNCTION workflow.community_role(community bigint, user_key bytea) TO apiary_workflow;
+
+REVOKE ALL ON FUNCTION workflow.current_url(community bigint, base_url text) FROM PUBLIC;
+GRANT ALL ON FUNCTION workflow.current_url(community bigint, base_url text) TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.definitions TO apiary_workflow;
 GRANT SELECT,INSERT,UPDATE ON TABLE workflow.definitions TO apiary_ingest;
@@ -4626,6 +4842,11 @@ GRANT ALL ON FUNCTION workflow.person(community bigint, user_key bytea) TO apiar
 GRANT ALL ON FUNCTION workflow.person(community bigint, user_key bytea) TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.devices TO apiary_workflow;
+GRANT DELETE ON TABLE workflow.devices TO apiary_ingest;
+
+GRANT SELECT(community_id) ON TABLE workflow.devices TO apiary_ingest;
+
+GRANT SELECT(pubkey) ON TABLE workflow.devices TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.email_addresses TO apiary_workflow;
 
@@ -4654,6 +4875,8 @@ GRANT ALL ON FUNCTION workflow.thread_followers(community bigint, channel bigint
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.versions TO apiary_workflow;
 GRANT SELECT,INSERT ON TABLE workflow.versions TO apiary_ingest;
 
+GRANT UPDATE(made_by) ON TABLE workflow.versions TO apiary_ingest;
+
 GRANT SELECT ON TABLE workflow.webhook_channels TO apiary_workflow;
 
 GRANT SELECT,INSERT ON TABLE audit.blocks TO apiary_audit;
@@ -4675,6 +4898,8 @@ GRANT SELECT ON TABLE audit.communities TO apiary_audit;
 GRANT SELECT,INSERT ON TABLE audit.logs TO apiary_audit;
 
 GRANT SELECT,INSERT,DELETE ON TABLE audit.recent_keys TO apiary_audit;
+
+GRANT SELECT,INSERT,UPDATE ON TABLE audit.signing_keys TO apiary_audit;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.audit_records TO apiary_ingest;
 GRANT INSERT ON TABLE commitlog.audit_records TO apiary_audit;
@@ -4702,6 +4927,8 @@ GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_audit;
 GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_workflow;
 GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_media;
 
+GRANT SELECT,INSERT,DELETE ON TABLE ingest.admissions TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.allowed_kinds TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.allowed_kinds TO apiary_search;
 
@@ -4722,6 +4949,8 @@ GRANT SELECT ON TABLE ingest.attachments TO apiary_media;
 
 GRANT SELECT ON TABLE ingest.backup_state TO apiary_ingest;
 
+GRANT UPDATE(snapshot_at) ON TABLE ingest.backup_state TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.blocked_networks TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.blocked_networks TO apiary_search;
 
@@ -4738,6 +4967,8 @@ GRANT SELECT ON TABLE ingest.community_hosts TO apiary_search;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.decided_reports TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.decided_reports TO apiary_search;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.declaration_problems TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.invites TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhooks TO apiary_workflow;
@@ -4745,6 +4976,10 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhooks TO apiary_workflow;
 GRANT SELECT(id) ON TABLE workflow.webhooks TO apiary_ingest;
 
 GRANT SELECT(community_id) ON TABLE workflow.webhooks TO apiary_ingest;
+
+GRANT SELECT(channel_id) ON TABLE workflow.webhooks TO apiary_ingest;
+
+GRANT SELECT(name) ON TABLE workflow.webhooks TO apiary_ingest;
 
 GRANT SELECT(creator) ON TABLE workflow.webhooks TO apiary_ingest;
 
@@ -4770,6 +5005,10 @@ GRANT SELECT ON TABLE ingest.timeouts TO apiary_search;
 GRANT SELECT ON TABLE ingest.effective_timeouts TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.effective_timeouts TO apiary_media;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.erasures TO apiary_ingest;
+
+GRANT SELECT,INSERT,UPDATE ON TABLE ingest.escrow_secrets TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.event_usage TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.group_syncs TO apiary_ingest;
@@ -4784,14 +5023,16 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.imported_records TO apiary_ing
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.key_notices TO apiary_ingest;
 
+GRANT SELECT,INSERT,UPDATE ON TABLE ingest.relay_keys TO apiary_ingest;
+
+GRANT SELECT ON TABLE ingest.key_rotations TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.moderation_actions TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.moderation_actions TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.prompt_cursors TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.reactions TO apiary_ingest;
-
-GRANT SELECT,INSERT,UPDATE ON TABLE ingest.relay_keys TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.reminders TO apiary_ingest;
 
@@ -4830,6 +5071,8 @@ GRANT SELECT ON TABLE media.live_uploads TO apiary_ingest;
 GRANT SELECT ON TABLE media.live_blobs TO apiary_media;
 GRANT SELECT ON TABLE media.live_blobs TO apiary_ingest;
 
+GRANT SELECT,INSERT,UPDATE ON TABLE media.object_store TO apiary_media;
+
 GRANT SELECT,INSERT,DELETE ON TABLE media.packs TO apiary_media;
 
 GRANT SELECT,DELETE,UPDATE ON TABLE media.repositories TO apiary_media;
@@ -4839,6 +5082,24 @@ GRANT SELECT ON TABLE media.repository_members TO apiary_media;
 
 GRANT SELECT ON TABLE media.turn_repositories TO apiary_media;
 GRANT SELECT ON TABLE media.turn_repositories TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE public.apiary_clock TO apiary_ingest;
+GRANT SELECT ON TABLE public.apiary_clock TO apiary_search;
+GRANT SELECT ON TABLE public.apiary_clock TO apiary_audit;
+GRANT SELECT ON TABLE public.apiary_clock TO apiary_workflow;
+GRANT SELECT ON TABLE public.apiary_clock TO apiary_media;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE public.apiary_clock_errors TO apiary_ingest;
+GRANT SELECT ON TABLE public.apiary_clock_errors TO apiary_search;
+GRANT SELECT ON TABLE public.apiary_clock_errors TO apiary_audit;
+GRANT SELECT ON TABLE public.apiary_clock_errors TO apiary_workflow;
+GRANT SELECT ON TABLE public.apiary_clock_errors TO apiary_media;
+
+GRANT SELECT,INSERT ON TABLE public.apiary_retired_service_keys TO apiary_ingest;
+GRANT SELECT ON TABLE public.apiary_retired_service_keys TO apiary_search;
+GRANT SELECT ON TABLE public.apiary_retired_service_keys TO apiary_audit;
+GRANT SELECT ON TABLE public.apiary_retired_service_keys TO apiary_workflow;
+GRANT SELECT ON TABLE public.apiary_retired_service_keys TO apiary_media;
 
 GRANT SELECT,DELETE,UPDATE ON TABLE search.backlog TO apiary_search;
 
@@ -4870,6 +5131,8 @@ GRANT SELECT ON TABLE workflow.communities TO apiary_workflow;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.digest_items TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.email_codes TO apiary_workflow;
+
+GRANT SELECT ON TABLE workflow.exported_subscribers TO apiary_ingest;
 
 GRANT SELECT ON TABLE workflow.group_members TO apiary_workflow;
 
@@ -4903,7 +5166,9 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.river_queue TO apiary_workfl
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.secrets TO apiary_workflow;
 
-GRANT SELECT(made_by) ON TABLE workflow.secrets TO apiary_ingest;
+GRANT SELECT(definition) ON TABLE workflow.secrets TO apiary_ingest;
+
+GRANT SELECT(made_by),UPDATE(made_by) ON TABLE workflow.secrets TO apiary_ingest;
 
 GRANT SELECT ON TABLE workflow.sessions TO apiary_workflow;
 

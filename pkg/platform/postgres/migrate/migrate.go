@@ -1,4 +1,7 @@
-package postgres
+// Package migrate applies the schema of package schema, and compares a database's version with this program's.
+//
+// It is apart from package postgres, so that a change to the schema does not recompile every user of a pool.
+package migrate
 
 import (
 	"context"
@@ -9,13 +12,14 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/pressly/goose/v3"
 	"github.com/pressly/goose/v3/lock"
 
 	"github.com/apiary-relay/apiary/pkg/model/schema"
-	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 )
 
 var (
@@ -24,8 +28,6 @@ var (
 	// ErrSchemaTooOld means that the database is older than schema.BaselineVersion.
 	ErrSchemaTooOld = errors.New("the database is from before " + schema.BaselineRelease + ", and was not changed; " +
 		`upgrade to that version first: run its "apiary migrate up", or its "apiary serve" for a data directory`)
-	// ErrUnconverted means that schema.BaselineRelease was stopped before it had converted all older data.
-	ErrUnconverted = errors.New("data of an earlier version has not been converted yet")
 	// ErrSchemaTooNew means that a later release changed the database in a way that this program cannot
 	// handle.
 	ErrSchemaTooNew = errors.New("the database was upgraded by a newer release of Apiary")
@@ -40,71 +42,42 @@ const (
 	migrationPause    = 2 * time.Second
 	// migrationLockTries limits the wait for a concurrent run, at one attempt per second.
 	migrationLockTries = 300
+	// codeRaised is the SQLSTATE with which a migration refuses to run. Its message is for the operator.
+	codeRaised = "P0001"
+	// codePrivilege is the SQLSTATE of a missing privilege.
+	codePrivilege = "42501"
 	// schemaTable records applied migrations. It is qualified so that search_path has no effect.
 	schemaTable = "public.apiary_migrations"
 )
 
-// Migrate calls MigrateSchema and then BuildIndexes.
-func Migrate(ctx context.Context, url string) error {
-	if err := MigrateSchema(ctx, url); err != nil {
-		return err
-	}
-	return BuildIndexes(ctx, url)
-}
-
-// MigrateSchema applies all pending migrations, and then the definitions that have changed. Concurrent calls
+// Up applies all pending migrations, and then the definitions that have changed. Concurrent calls
 // are serialized. The user in url must own the database and be able to create any missing roles. It
-// changes nothing in a newer database, or if it returns ErrSchemaTooOld, ErrSchemaTooNew or
-// ErrUnconverted.
-func MigrateSchema(ctx context.Context, url string) error {
+// changes nothing in a newer database, or if it returns ErrSchemaTooOld or ErrSchemaTooNew.
+func Up(ctx context.Context, url string) error {
 	return withProvider(ctx, url, func(p *goose.Provider, version int64) error {
 		// A newer database may have skipped this version, and goose would report it as missing.
 		if version >= schema.Version() {
 			return nil
 		}
-		if version == schema.BaselineVersion {
-			if err := checkAllConverted(ctx, url); err != nil {
-				return err
-			}
-		}
 		err := upOneByOne(ctx, p)
-		for n := 1; code(err) == codeLockNotAvailable && n < migrationAttempts; n++ {
+		for n := 1; postgres.IsLockTimeout(err) && n < migrationAttempts; n++ {
 			if !lifecycle.Sleep(ctx, migrationPause) {
 				break
 			}
 			err = upOneByOne(ctx, p)
 		}
-		if code(err) == codeLockNotAvailable {
+		if postgres.IsLockTimeout(err) {
 			return fmt.Errorf("migrate up: %w; a long transaction, such as a backup, is using the table; "+
 				"try again when it has ended", err)
+		}
+		if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == codeRaised {
+			return errors.New(refusal.Message)
 		}
 		if err != nil {
 			return fmt.Errorf("migrate up: %w", err)
 		}
 		return nil
 	})
-}
-
-func checkAllConverted(ctx context.Context, url string) error {
-	conn, err := Session{Name: "apiary-migrate", Unlimited: true}.Connect(ctx, url)
-	if err != nil {
-		return err
-	}
-	return errors.Join(CheckConverted(ctx, conn, nil), conn.Close(ctx))
-}
-
-// CheckConverted returns ErrUnconverted if data of schema.BaselineVersion still needs the background jobs
-// of schema.BaselineRelease, which later releases lack. It checks one community, or all if community is nil.
-func CheckConverted(ctx context.Context, q Querier, community *tenant.ID) error {
-	var hosts *string
-	if err := q.QueryRow(ctx, schema.Unconverted, community).Scan(&hosts); err != nil {
-		return fmt.Errorf("look for unconverted data: %w", err)
-	}
-	if hosts == nil {
-		return nil
-	}
-	return fmt.Errorf("%w in %s; start %s on this data with those communities unarchived, give it an hour, "+
-		"cancel any workflow run that 0.2.0 started, and then upgrade", ErrUnconverted, *hosts, schema.BaselineRelease)
 }
 
 // upOneByOne sets up the session again for each migration, because RESET in an earlier migration
@@ -119,24 +92,24 @@ func upOneByOne(ctx context.Context, p *goose.Provider) (err error) {
 	return err
 }
 
-// MigrationStatus describes one migration.
-type MigrationStatus struct {
+// Status describes one migration.
+type Status struct {
 	Version int64
 	// Name starts with the version, and is the file name of a SQL migration.
 	Name    string
 	Applied bool
 }
 
-// Migrations lists all migrations in order.
-func Migrations(ctx context.Context, url string) ([]MigrationStatus, error) {
-	var list []MigrationStatus
+// List returns all migrations in order.
+func List(ctx context.Context, url string) ([]Status, error) {
+	var list []Status
 	err := withProvider(ctx, url, func(p *goose.Provider, version int64) error {
 		all, err := p.Status(ctx)
 		if err != nil {
 			return fmt.Errorf("list migrations: %w", err)
 		}
 		for _, m := range all {
-			list = append(list, MigrationStatus{
+			list = append(list, Status{
 				Version: m.Source.Version, Name: strings.TrimSuffix(m.Source.Path, ".go"), Applied: m.Source.Version <= version,
 			})
 		}
@@ -147,8 +120,9 @@ func Migrations(ctx context.Context, url string) ([]MigrationStatus, error) {
 
 // withProvider calls use with a migrator and the database's version.
 func withProvider(ctx context.Context, url string, use func(p *goose.Provider, version int64) error) error {
-	session := Session{
-		Name: "apiary-migrate", Settings: Settings{"lock_timeout": migrationLockTimeout}, Unlimited: true, HoldsLocks: true,
+	session := postgres.Session{
+		Name: "apiary-migrate", Settings: postgres.Settings{"lock_timeout": migrationLockTimeout},
+		Unlimited: true, HoldsLocks: true,
 	}
 	pc, err := session.Config(url)
 	if err != nil {
@@ -171,7 +145,7 @@ func withProvider(ctx context.Context, url string, use func(p *goose.Provider, v
 		return err
 	}
 	err = use(provider, version)
-	if code(err) == codePrivilege {
+	if denial, ok := errors.AsType[*pgconn.PgError](err); ok && denial.Code == codePrivilege {
 		return fmt.Errorf("%w; the user %s must own the database (ALTER DATABASE ... OWNER TO), and if it cannot create "+
 			"or grant the service roles, have an administrator run the output of `apiary migrate roles OWNER` first",
 			err, pc.ConnConfig.User)
@@ -193,11 +167,6 @@ func newProvider(db *sql.DB) (*goose.Provider, error) {
 	return provider, nil
 }
 
-// Querier runs a query that returns one row. Pools, connections and transactions implement it.
-type Querier interface {
-	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
-}
-
 // sqlSchemaState reports whether the version table and ingest's schema exist. The oldest
 // databases have only the latter.
 const sqlSchemaState = `
@@ -206,7 +175,7 @@ SELECT EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname || '.' || table
 
 // SchemaVersion returns the newest applied migration, or 0 for an empty database. It returns
 // ErrSchemaTooOld or ErrSchemaTooNew if this program cannot use the database.
-func SchemaVersion(ctx context.Context, q Querier) (version int64, err error) {
+func SchemaVersion(ctx context.Context, q postgres.Querier) (version int64, err error) {
 	var versioned, populated bool
 	err = q.QueryRow(ctx, sqlSchemaState, schemaTable).Scan(&versioned, &populated)
 	if err == nil && versioned {
@@ -219,14 +188,14 @@ func SchemaVersion(ctx context.Context, q Querier) (version int64, err error) {
 		return 0, ErrSchemaTooOld
 	}
 	if version > schema.Version() {
-		err = checkOldestVersion(ctx, q)
+		err = CheckOldestVersion(ctx, q)
 	}
 	return version, err
 }
 
-// checkOldestVersion returns ErrSchemaTooNew if the schema requires a program with later migrations
+// CheckOldestVersion returns ErrSchemaTooNew if the schema requires a program with later migrations
 // than this program knows.
-func checkOldestVersion(ctx context.Context, q Querier) error {
+func CheckOldestVersion(ctx context.Context, q postgres.Querier) error {
 	var need int64
 	var release string
 	err := q.QueryRow(ctx, `SELECT migration, release FROM public.apiary_oldest_version()`, pgx.QueryExecModeExec).
@@ -244,7 +213,7 @@ func checkOldestVersion(ctx context.Context, q Querier) error {
 
 // CheckSchema returns ErrSchemaBehind if migrations are pending, or an error of SchemaVersion. A newer
 // schema is accepted if it still supports this program.
-func CheckSchema(ctx context.Context, q Querier) error {
+func CheckSchema(ctx context.Context, q postgres.Querier) error {
 	have, err := SchemaVersion(ctx, q)
 	if err != nil {
 		return err
