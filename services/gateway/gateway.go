@@ -23,7 +23,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/limit/usage"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
-	"github.com/apiary-relay/apiary/pkg/platform/rpc/querymux"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -194,7 +193,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	})
 	queries := query.New(cfg.query(), query.Deps{
 		Metrics: m, Search: s.search, Presence: presenceClient, Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
-		Queries: querymux.NewClient(deps.Search, s.overload.ObserveWait), ObserveWait: s.overload.ObserveWait,
+		Replicas: deps.Search, ObserveWait: s.overload.ObserveWait,
 		Timelines: searchv1.NewTimelineServiceClient(deps.Search),
 	})
 	publisher := submit.NewPublisher(s.submit, pendingBytes, deps.Tracer, m)

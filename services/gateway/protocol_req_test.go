@@ -140,6 +140,25 @@ func TestReq_ReportsSearchErrors(t *testing.T) {
 	})
 }
 
+func TestReq_RetriesSearchOnlyUntilItsFirstResponse(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.New(t)
+		gw.Search.WithLock(func() {
+			gw.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
+				if len(gw.Search.Queries()) > 1 {
+					_ = send(&searchv1.QueryResponse{Position: gatewaytest.Position(1)})
+				}
+				return fault.New(fault.Overloaded, "")
+			}
+		})
+		c := gw.Login(gatewaytest.OpenHost, "alice")
+		c.Send(`["REQ","s",{}]`)
+		c.Expect(wire.LabelClosed)
+		require.Len(t, gw.Search.Queries(), 2)
+	})
+}
+
 func TestReq_TimesOutWaitingForFanout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AttachTimeout = 100 * time.Millisecond }))

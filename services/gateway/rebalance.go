@@ -13,7 +13,7 @@ import (
 // load is what this gateway reports to the others.
 func (s *Service) load() replicas.Load {
 	busy := s.overload.Overloaded() || s.logins.Saturated()
-	return replicas.Load{Connections: s.conns.Len(), Busy: busy, ClaimsTokens: true}
+	return replicas.Load{Connections: s.conns.Len(), Busy: busy}
 }
 
 // rebalance moves connections to lighter gateways until ctx is done.

@@ -37,7 +37,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			}
 			s, err := New(*cfg, Deps{
 				DB: database.Pool(env), Replica: replica, Bus: env.Bus, Log: env.Log, Meter: env.Meter,
-				Tracer: env.Tracer, Draining: env.Draining, Replicas: env.Replicas,
+				Replicas: env.Replicas,
 			})
 			if err != nil {
 				return nil, err

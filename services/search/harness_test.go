@@ -2,12 +2,13 @@ package search
 
 import (
 	"context"
+	"errors"
+	"io"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
-	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -16,7 +17,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc/nostrpb"
-	"github.com/apiary-relay/apiary/pkg/platform/rpc/querymux"
 	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -71,7 +71,7 @@ func serve(tb testing.TB, s *Service) client {
 	conn, err := rpc.Dial("mem:///search", deps)
 	require.NoError(tb, err)
 	tb.Cleanup(func() { conn.Close() })
-	return client{searchv1.NewSearchServiceClient(conn), querymux.NewClient(noRetry{conn}, ignoreWait)}
+	return client{searchv1.NewSearchServiceClient(conn)}
 }
 
 // as returns a client for the service's HTTP operations.
@@ -100,24 +100,20 @@ func countFor(community tenant.ID, reader *commonv1.Principal, filters ...nostr.
 	return &searchv1.CountRequest{Community: q.GetCommunity(), Principal: q.GetPrincipal(), Filters: q.GetFilters()}
 }
 
-// noRetry implements querymux.Replicas for one connection.
-type noRetry struct{ conn *grpc.ClientConn }
-
-func (r noRetry) Retry(_ context.Context, call func(*grpc.ClientConn) error) error {
-	return call(r.conn)
-}
-
-type client struct {
-	searchv1.SearchServiceClient
-	queries *querymux.Client
-}
+type client struct{ searchv1.SearchServiceClient }
 
 // Query returns all responses to req.
 func (c client) Query(ctx context.Context, req *searchv1.QueryRequest) (list []*searchv1.QueryResponse, err error) {
-	err = c.queries.Query(ctx, req, func(resp *searchv1.QueryResponse) error {
-		list = append(list, resp)
-		return nil
-	})
+	stream, err := c.SearchServiceClient.Query(ctx, req)
+	for err == nil {
+		var resp *searchv1.QueryResponse
+		if resp, err = stream.Recv(); err == nil {
+			list = append(list, resp)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return list, nil
+	}
 	return list, err
 }
 
@@ -145,5 +141,3 @@ func rawJSON(events ...*nostr.Event) []string {
 }
 
 func limitOf(n int) *int { return &n }
-
-func ignoreWait(context.Context, time.Time, time.Duration) {}

@@ -251,7 +251,7 @@ func TestQuery_StartsFromTheReadersChannels(t *testing.T) {
 }
 
 // A filter that uses up its budget sends what it has found, and then fails (P3).
-func TestRunQueries_ReportsAnIncompleteResult(t *testing.T) {
+func TestQuery_ReportsAnIncompleteResult(t *testing.T) {
 	t.Parallel()
 	s, db := newService(t, testConfig())
 	s.store.Budget = 600
@@ -259,7 +259,7 @@ func TestRunQueries_ReportsAnIncompleteResult(t *testing.T) {
 }
 
 // The whole budget can take too long if the events are not cached.
-func TestRunQueries_ShortensASlowWalk(t *testing.T) {
+func TestQuery_ShortensASlowWalk(t *testing.T) {
 	t.Parallel()
 	s, db := newService(t, testConfig())
 	s.store.WalkTimeout = 0

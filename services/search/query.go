@@ -13,51 +13,58 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
-	"github.com/apiary-relay/apiary/pkg/platform/rpc/querymux"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/hll"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
-// RunQueries implements searchv1.SearchServiceServer.
-func (s *Service) RunQueries(stream searchv1.SearchService_RunQueriesServer) error {
-	return s.queries.Serve(stream)
+// sendFunc sends a response. It blocks while the caller is behind, and fails once the call has ended.
+type sendFunc func(*searchv1.QueryResponse) error
+
+// Query implements searchv1.SearchServiceServer.
+func (s *Service) Query(req *searchv1.QueryRequest, stream searchv1.SearchService_QueryServer) error {
+	ctx, reportWork := rpc.MeterWork(stream)
+	defer reportWork()
+	return s.runQuery(ctx, req, func(resp *searchv1.QueryResponse) error {
+		reportWork()
+		if err := stream.Send(resp); err != nil {
+			return cmp.Or(ctx.Err(), err)
+		}
+		return nil
+	})
 }
 
-// runQuery is a querymux.Handler.
-func (s *Service) runQuery(
-	ctx context.Context, req *searchv1.QueryRequest, send querymux.SendFunc,
-) (last *searchv1.QueryResponse, err error) {
+func (s *Service) runQuery(ctx context.Context, req *searchv1.QueryRequest, send sendFunc) (err error) {
 	ctx = tenant.With(ctx, tenant.ID(req.GetCommunity()))
 	end, err := s.beginRequest(ctx, callQuery)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { end(err) }()
 	reader, filters, err := s.parseRequest(ctx, req)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	channels := req.GetChannels()
 	if len(channels) > maxChannels {
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("got %d channels, maximum is %d", len(channels), maxChannels))
+		return fault.New(fault.Invalid, fmt.Sprintf("got %d channels, maximum is %d", len(channels), maxChannels))
 	}
 	channels = slices.DeleteFunc(channels, func(h string) bool { return !nostr.ValidChannelID(h) })
 	if req.GetAfter() != nil {
 		page, err := s.resume(ctx, reader, filters, commitlog.PositionOf(req.GetAfter()), channels...)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		return chunk(send, firstResponse(page.Start, page.More), page.Events)
 	}
 	pages, err := parsePaging(req.GetPaging(), filters)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	unlisted, err := s.reserveUnlisted(ctx, reader, filters, pages)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if req.GetWantCompleteness() && !slices.ContainsFunc(filters, func(f *nostr.Filter) bool { return f.Search != "" }) {
 		first, results, err := s.queryWithCompleteness(ctx, reader, filters, pages, channels)
@@ -71,18 +78,14 @@ func (s *Service) runQuery(
 // respond sends a query's events as chunk does. If the query failed, respond returns its error, but first sends
 // the events of an incomplete result. A client can therefore never take those for the whole result (P3).
 func respond(
-	send querymux.SendFunc, first *searchv1.QueryResponse, unlisted []string, found iter.Seq[*store.Event], failure error,
-) (*searchv1.QueryResponse, error) {
+	send sendFunc, first *searchv1.QueryResponse, unlisted []string, found iter.Seq[*store.Event], failure error,
+) error {
 	events := rawEvents(found)
 	if failure != nil && len(events) == 0 {
-		return nil, failure
+		return failure
 	}
 	first.UnlistedChannels = unlisted
-	last, err := chunk(send, first, events)
-	if err != nil || failure == nil {
-		return last, err
-	}
-	return nil, cmp.Or(send(last), failure)
+	return cmp.Or(chunk(send, first, events), failure)
 }
 
 func rawEvents(events iter.Seq[*store.Event]) (list [][]byte) {
@@ -246,14 +249,13 @@ func merge(results [][]store.Event) iter.Seq[*store.Event] {
 	}
 }
 
-// chunk splits events into responses of about rpc.BatchBytes, of which resp is the first. It sends
-// all but the last, which it returns.
-func chunk(send querymux.SendFunc, resp *searchv1.QueryResponse, events [][]byte) (*searchv1.QueryResponse, error) {
+// chunk sends events in responses of about rpc.BatchBytes, of which resp is the first.
+func chunk(send sendFunc, resp *searchv1.QueryResponse, events [][]byte) error {
 	size := 0
 	for _, raw := range events {
 		if size > 0 && size+len(raw) > rpc.BatchBytes {
 			if err := send(resp); err != nil {
-				return nil, err
+				return err
 			}
 			resp = &searchv1.QueryResponse{}
 			size = 0
@@ -261,7 +263,7 @@ func chunk(send querymux.SendFunc, resp *searchv1.QueryResponse, events [][]byte
 		resp.Events = append(resp.Events, raw)
 		size += len(raw)
 	}
-	return resp, nil
+	return send(resp)
 }
 
 // Count implements searchv1.SearchServiceServer.

@@ -12,8 +12,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
-	"go.opentelemetry.io/otel/trace"
-	tracenoop "go.opentelemetry.io/otel/trace/noop"
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
@@ -23,7 +21,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
-	"github.com/apiary-relay/apiary/pkg/platform/rpc/querymux"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/directory"
@@ -44,13 +41,10 @@ type Deps struct {
 	// Bus feeds the full-text indexer. If it is nil, this replica serves searches but does not index.
 	// The service does not close it.
 	Bus *bus.Bus
-	// Draining is closed to reject new queries and end their streams. It may be nil.
-	Draining <-chan struct{}
 	// Log may be nil.
 	Log *slog.Logger
-	// Meter and Tracer may be nil.
-	Meter  metric.Meter
-	Tracer trace.Tracer
+	// Meter may be nil.
+	Meter metric.Meter
 	// Now is the clock for event expiration. It defaults to time.Now.
 	Now func() time.Time
 	// Replicas divides the background work. If it is nil, this replica does all of it.
@@ -69,7 +63,6 @@ type Service struct {
 	now       func() time.Time
 	store     *store.Store
 	directory *directory.Directory
-	queries   *querymux.Server
 	handler   http.Handler
 	// Each request class has its own limit, so neither slow queries nor unauthenticated host lookups
 	// can starve the access checks that live delivery depends on.
@@ -90,9 +83,6 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	if deps.Log == nil {
 		deps.Log = slog.New(slog.DiscardHandler)
-	}
-	if deps.Tracer == nil {
-		deps.Tracer = tracenoop.Tracer{}
 	}
 	if deps.Meter == nil {
 		deps.Meter = noop.NewMeterProvider().Meter("search")
@@ -123,7 +113,6 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		requests:     semaphore.NewWeighted(math.MaxInt64),
 		metrics:      m, index: ix, textBudget: defaultTextBudget,
 	}
-	s.queries = querymux.NewServer(s.runQuery, deps.Draining, deps.Log, deps.Tracer)
 	s.handler, err = s.buildHandler(deps)
 	return s, err
 }

@@ -49,6 +49,7 @@ type peer struct {
 	health  healthpb.HealthClient
 	link    *link
 	waiters *waiters
+	waits   WaitMeter
 	// silence is the number of consecutive ping intervals in which nothing has arrived.
 	silence atomic.Int64
 
@@ -96,6 +97,7 @@ func (q *peer) run() {
 		q.owner.remove(q)
 	}()
 	for q.connect() {
+		q.waits.reset()
 		q.owner.setLive(q, false, q.supervise().Error())
 		if !lifecycle.Sleep(q.ctx, healthRetryDelay) {
 			return

@@ -59,6 +59,8 @@ const (
 type Peer struct {
 	Name string
 	Conn *grpc.ClientConn
+	// Waits measures the calls on Conn. It starts over when Conn reconnects.
+	Waits *WaitMeter
 }
 
 // Peers tracks the live replicas of a service. A replica is live while it is connected and
@@ -359,7 +361,7 @@ func (p *Peers) publishLocked() {
 	live := make([]Peer, 0, len(p.peers))
 	for _, q := range p.peers {
 		if q.live && q.retiring == nil {
-			live = append(live, Peer{Name: q.name, Conn: q.conn})
+			live = append(live, Peer{Name: q.name, Conn: q.conn, Waits: &q.waits})
 		}
 	}
 	slices.SortFunc(live, func(a, b Peer) int { return strings.Compare(a.Name, b.Name) })

@@ -32,8 +32,8 @@ var _ grpc.ClientConnInterface = (*Peers)(nil)
 // fault.Overloaded if no replica was live. A failed attempt may still have taken effect, so the
 // method must be safe to repeat.
 func (p *Peers) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
-	return p.Retry(ctx, func(conn *grpc.ClientConn) error {
-		return conn.Invoke(ctx, method, args, reply, opts...)
+	return p.Retry(ctx, func(peer Peer) error {
+		return peer.Conn.Invoke(ctx, method, args, reply, opts...)
 	})
 }
 
@@ -45,8 +45,8 @@ func (p *Peers) NewStream(
 	return nil, fmt.Errorf("open %s: streams cannot be retried; use the connection of a single peer", method)
 }
 
-// Retry runs call on a replica's connection, with the choice of replicas and the retries of Invoke.
-func (p *Peers) Retry(ctx context.Context, call func(*grpc.ClientConn) error) error {
+// Retry runs call on a replica, with the choice of replicas and the retries of Invoke.
+func (p *Peers) Retry(ctx context.Context, call func(Peer) error) error {
 	var tried []string
 	var err error = fault.New(fault.Overloaded, "")
 	delays := newBackoff(initialCallBackoff)
@@ -61,7 +61,7 @@ func (p *Peers) Retry(ctx context.Context, call func(*grpc.ClientConn) error) er
 				continue
 			}
 		}
-		err = call(peer.Conn)
+		err = call(peer)
 		if err == nil || !fault.Retryable(fault.ReasonOf(err)) {
 			break
 		}

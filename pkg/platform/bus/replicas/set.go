@@ -35,8 +35,6 @@ type Load struct {
 	Connections int `json:"connections,omitempty"`
 	// Busy is set while connecting apps have to wait.
 	Busy bool `json:"busy,omitempty"`
-	// ClaimsTokens is set by every gateway. A gateway of 0.5.0 commits the token of each read while a peer omits it.
-	ClaimsTokens bool `json:"claims_tokens,omitempty"`
 }
 
 // report is the payload of subject.Replicas.

@@ -77,8 +77,7 @@ func repositoryEntry(r api.TurnRepository) string {
 func (t *turn) openFiles(ctx context.Context) (*threadstore.Dir, error) {
 	claimed := t.claim.Turn
 	thread := t.claim.Agent.String() + claimed.Conversation
-	// A relay of 0.5.0 sends neither Workflow nor Person.
-	asker := claimed.Asker.String() + cmp.Or(claimed.Workflow, claimed.Template)
+	asker := claimed.Asker.String() + claimed.Workflow
 	if err := t.protectUnpushedWork(ctx, t.store.Peek(thread, asker)); err != nil {
 		return nil, err
 	}
@@ -86,7 +85,7 @@ func (t *turn) openFiles(ctx context.Context) (*threadstore.Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	dir.Asker = cmp.Or(claimed.Person, claimed.Asker)
+	dir.Asker = claimed.Person
 	if dir.IsNew {
 		dir.Unused = nil
 		for _, r := range claimed.Repositories {

@@ -133,7 +133,7 @@ func TestOpenFiles_IgnoresOnlyTheLossOfARepositoryThatNoTurnUsed(t *testing.T) {
 func TestOpenFiles_KeepsEachWorkflowApartFromItsOwner(t *testing.T) {
 	t.Parallel()
 	f := newKeptFiles(t)
-	turns := []api.Turn{{}, {Workflow: "triage"}, {Workflow: "release"}, {Template: "from a relay of 0.5.0"}}
+	turns := []api.Turn{{}, {Workflow: "triage"}, {Workflow: "release"}}
 	for _, isKept := range []bool{false, true} {
 		for _, claimed := range turns {
 			require.Equal(t, isKept, f.open(claimed, markUnpushed), claimed)

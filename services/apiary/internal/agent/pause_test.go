@@ -29,7 +29,7 @@ func startBusyTurn(ctx context.Context, s *slots, asker byte, isWaiting bool) *b
 	ctx, fail := context.WithCancelCause(ctx)
 	b := &busyTurn{done: make(chan error, 1), turn: &turn{
 		timeout: time.Minute, log: discard, slots: s,
-		claim:      api.TurnClaim{Turn: &api.Turn{Asker: nostr.PubKey{asker}, Shared: true}},
+		claim:      api.TurnClaim{Turn: &api.Turn{Person: nostr.PubKey{asker}, Shared: true}},
 		transcript: &acpclient.Transcript{}, activity: new(activity.Log), fail: fail, decided: make(chan struct{}),
 	}}
 	b.isWaiting.Store(isWaiting)

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -43,7 +42,7 @@ func newSlots(size int) *slots { return &slots{size: size, changed: make(chan st
 // request does not block.
 func (s *slots) request(turn *api.Turn, isFirst bool) *slot {
 	requested := &slot{
-		person: cmp.Or(turn.Person, turn.Asker), isShared: turn.Shared, isFirst: isFirst,
+		person: turn.Person, isShared: turn.Shared, isFirst: isFirst,
 		granted: make(chan struct{}), paused: make(chan struct{}),
 	}
 	requested.pause = sync.OnceFunc(func() { close(requested.paused) })

@@ -28,7 +28,7 @@ type Credential struct {
 	Origin origin.Origin
 	// Partner is the other person, if this is an agent's turn in a conversation of two.
 	Partner nostr.PubKey
-	// Person is as in api.Turn, if this is an agent's turn. Ingest of 0.5.0 leaves it zero.
+	// Person is as in api.Turn, if this is an agent's turn.
 	Person nostr.PubKey
 
 	secret string

@@ -3,7 +3,6 @@
 package clientapi
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -125,7 +124,7 @@ type request struct {
 func (a *API) newRequest(ctx context.Context, c httpapi.Caller) request {
 	client := a.Limiter.Client(c.IP, time.Now())
 	if credential, ok := ctx.Value(credentialKey{}).(*authz.Credential); ok && c.Grant.IsTurn() {
-		client.Asker = cmp.Or(credential.Person, c.Origin.Last().Person)
+		client.Asker = credential.Person
 	}
 	return request{c, edge.CommunityFrom(ctx).Community, client}
 }

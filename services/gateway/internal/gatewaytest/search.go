@@ -2,18 +2,16 @@ package gatewaytest
 
 import (
 	"context"
-	"log/slog"
 	"sync"
 	"time"
 
-	"go.opentelemetry.io/otel/trace/noop"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/platform/rpc/querymux"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
@@ -69,15 +67,15 @@ func (s *Search) ResolveCommunity(
 	return proto.CloneOf(c), nil
 }
 
-// RunQueries implements searchv1.SearchServiceServer.
-func (s *Search) RunQueries(stream searchv1.SearchService_RunQueriesServer) error {
-	handle := func(
-		ctx context.Context, req *searchv1.QueryRequest, send querymux.SendFunc,
-	) (*searchv1.QueryResponse, error) {
-		querymux.NoteWait(ctx, s.wait(ctx))
-		return nil, s.query(req, send)
-	}
-	return querymux.NewServer(handle, nil, slog.New(slog.DiscardHandler), noop.Tracer{}).Serve(stream)
+// Query implements searchv1.SearchServiceServer.
+func (s *Search) Query(req *searchv1.QueryRequest, stream searchv1.SearchService_QueryServer) error {
+	ctx, reportWork := rpc.MeterWork(stream)
+	defer reportWork()
+	rpc.NoteWait(ctx, s.wait(ctx))
+	return s.query(req, func(resp *searchv1.QueryResponse) error {
+		reportWork()
+		return stream.Send(resp)
+	})
 }
 
 func (s *Search) wait(ctx context.Context) (d time.Duration) {
@@ -92,7 +90,7 @@ func (s *Search) wait(ctx context.Context) (d time.Duration) {
 	return d
 }
 
-func (s *Search) query(req *searchv1.QueryRequest, send querymux.SendFunc) error {
+func (s *Search) query(req *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
 	s.mu.Lock()
 	hook := s.OnQuery
 	s.queries = append(s.queries, req)

@@ -9,6 +9,8 @@ package query
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -20,7 +22,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
-	"github.com/apiary-relay/apiary/pkg/platform/rpc/querymux"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -47,13 +48,13 @@ type Config struct {
 type Deps struct {
 	Metrics  *metrics.Metrics
 	Search   searchv1.SearchServiceClient
-	Queries  *querymux.Client
+	Replicas *rpc.Peers // of search
 	Presence ingestv1.PresenceServiceClient
 	Overlays ingestv1.OverlayServiceClient
 
 	Timelines searchv1.TimelineServiceClient
-	// ObserveWait receives each wait for the pool of slots, without any wait for a person's share of it. It
-	// must not block.
+	// ObserveWait receives each wait for search or for the pool of slots, without any wait for a person's share
+	// of the pool. It must not block.
 	ObserveWait rpc.WaitObserver
 }
 
@@ -245,7 +246,7 @@ func (e *Executor) stream(
 
 	req.Community = int64(c.Community)
 	req.Principal = c.Principal
-	err = e.Queries.Query(ctx, req, func(resp *searchv1.QueryResponse) error {
+	err = e.callQuery(ctx, req, func(resp *searchv1.QueryResponse) error {
 		watchdog.Stop()
 		if first == nil {
 			first = resp
@@ -261,6 +262,46 @@ func (e *Executor) stream(
 		return nil, rpcError(ctx, err)
 	}
 	return first, nil
+}
+
+// callQuery passes each response to consume, and returns consume's error, if any. Until the first response,
+// failures are retried on other replicas. The caller must cancel ctx afterward, which releases the stream.
+func (e *Executor) callQuery(
+	ctx context.Context, req *searchv1.QueryRequest, consume func(*searchv1.QueryResponse) error,
+) error {
+	var stream searchv1.SearchService_QueryClient
+	var resp *searchv1.QueryResponse
+	err := e.Replicas.Retry(ctx, func(replica rpc.Peer) (err error) {
+		sent := time.Now()
+		if stream, err = searchv1.NewSearchServiceClient(replica.Conn).Query(ctx, req); err != nil {
+			return streamError(ctx, err)
+		}
+		if work := rpc.ReportedWork(stream); work > 0 {
+			e.ObserveWait(ctx, sent, replica.Waits.Wait(sent, work))
+		}
+		resp, err = stream.Recv()
+		return streamError(ctx, err)
+	})
+	for err == nil && resp != nil {
+		if err := consume(resp); err != nil {
+			return err
+		}
+		resp, err = stream.Recv()
+		err = streamError(ctx, err)
+	}
+	return err
+}
+
+// streamError returns nil for the regular end of a stream. Closing the connection to a replica reports a
+// cancellation, which becomes a retryable error unless the caller has canceled.
+func streamError(ctx context.Context, err error) error {
+	switch {
+	case err == nil || errors.Is(err, io.EOF):
+		return nil
+	case ctx.Err() == nil && fault.ReasonOf(err) == fault.Canceled:
+		return fault.Wrap(fault.Overloaded, "", err)
+	}
+	return err
 }
 
 // Count returns the number of matching presence and stored events. hll holds the HyperLogLog

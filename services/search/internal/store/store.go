@@ -16,7 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
-	"github.com/apiary-relay/apiary/pkg/platform/rpc/querymux"
+	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
 
@@ -63,7 +63,7 @@ func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration, meter m
 		bulkConns -= reservedConns
 	}
 	bulk := limit.NewShares(meter, "search.connections", limit.FairQueue(bulkConns))
-	bulk.ObserveWait = querymux.NoteWait
+	bulk.ObserveWait = rpc.NoteWait
 	slowConns := int64(max(bulkConns/slowShare, 1))
 	return &Store{
 		Budget: plan.FullBudget, pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout, bulk: bulk,

@@ -157,7 +157,7 @@ func (c *cluster) readMetrics(ctx context.Context, now *counters) error {
 		if err != nil {
 			return err
 		}
-		// Streams stay open, so the calls that have a duration are the unary ones.
+		// Only unary calls and queries have a duration, because the other streams stay open.
 		for _, series := range metrics["rpc_server_call_duration_seconds"].GetMetric() {
 			for _, label := range series.GetLabel() {
 				if label.GetName() == "rpc_method" {

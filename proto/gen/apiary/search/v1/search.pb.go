@@ -78,181 +78,6 @@ func (Completeness) EnumDescriptor() ([]byte, []int) {
 	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{0}
 }
 
-// RunQueriesRequest starts a query, acknowledges its responses or cancels it.
-type RunQueriesRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// id identifies the query within the stream.
-	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// query is set to start the query.
-	Query *QueryRequest `protobuf:"bytes,2,opt,name=query,proto3" json:"query,omitempty"`
-	// timeout_ms is required with query. It limits the query's duration, in milliseconds.
-	TimeoutMs uint32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
-	// traceparent is the W3C trace context of the query, empty when it is not sampled.
-	Traceparent string `protobuf:"bytes,4,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
-	// consumed acknowledges that many more responses. At most 16 are sent unacknowledged, apart from
-	// the one with done.
-	Consumed uint32 `protobuf:"varint,5,opt,name=consumed,proto3" json:"consumed,omitempty"`
-	// cancel stops the query.
-	Cancel        bool `protobuf:"varint,6,opt,name=cancel,proto3" json:"cancel,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *RunQueriesRequest) Reset() {
-	*x = RunQueriesRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[0]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *RunQueriesRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*RunQueriesRequest) ProtoMessage() {}
-
-func (x *RunQueriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[0]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use RunQueriesRequest.ProtoReflect.Descriptor instead.
-func (*RunQueriesRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{0}
-}
-
-func (x *RunQueriesRequest) GetId() uint64 {
-	if x != nil {
-		return x.Id
-	}
-	return 0
-}
-
-func (x *RunQueriesRequest) GetQuery() *QueryRequest {
-	if x != nil {
-		return x.Query
-	}
-	return nil
-}
-
-func (x *RunQueriesRequest) GetTimeoutMs() uint32 {
-	if x != nil {
-		return x.TimeoutMs
-	}
-	return 0
-}
-
-func (x *RunQueriesRequest) GetTraceparent() string {
-	if x != nil {
-		return x.Traceparent
-	}
-	return ""
-}
-
-func (x *RunQueriesRequest) GetConsumed() uint32 {
-	if x != nil {
-		return x.Consumed
-	}
-	return 0
-}
-
-func (x *RunQueriesRequest) GetCancel() bool {
-	if x != nil {
-		return x.Cancel
-	}
-	return false
-}
-
-// RunQueriesResponse holds a query's next response, its end, or both.
-type RunQueriesResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// id identifies the query.
-	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// response may be unset if done is true.
-	Response *QueryResponse `protobuf:"bytes,2,opt,name=response,proto3" json:"response,omitempty"`
-	// done is true in the query's last message.
-	Done bool `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`
-	// status is an encoded google.rpc.Status if the query failed.
-	Status []byte `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`
-	// work_nanos is how long search has worked on the query so far, without its waits for a database
-	// connection. The gateway counts the rest of the response time toward overload. 0 means unknown.
-	WorkNanos     int64 `protobuf:"varint,5,opt,name=work_nanos,json=workNanos,proto3" json:"work_nanos,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *RunQueriesResponse) Reset() {
-	*x = RunQueriesResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *RunQueriesResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*RunQueriesResponse) ProtoMessage() {}
-
-func (x *RunQueriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use RunQueriesResponse.ProtoReflect.Descriptor instead.
-func (*RunQueriesResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *RunQueriesResponse) GetId() uint64 {
-	if x != nil {
-		return x.Id
-	}
-	return 0
-}
-
-func (x *RunQueriesResponse) GetResponse() *QueryResponse {
-	if x != nil {
-		return x.Response
-	}
-	return nil
-}
-
-func (x *RunQueriesResponse) GetDone() bool {
-	if x != nil {
-		return x.Done
-	}
-	return false
-}
-
-func (x *RunQueriesResponse) GetStatus() []byte {
-	if x != nil {
-		return x.Status
-	}
-	return nil
-}
-
-func (x *RunQueriesResponse) GetWorkNanos() int64 {
-	if x != nil {
-		return x.WorkNanos
-	}
-	return 0
-}
-
 // QueryRequest selects the distinct stored events that match, newest first, with ties broken by
 // lowest ID. Full-text (NIP-50) matches come before all others, in order of relevance. Events that
 // the principal cannot read are silently omitted.
@@ -283,7 +108,7 @@ type QueryRequest struct {
 
 func (x *QueryRequest) Reset() {
 	*x = QueryRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[2]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -295,7 +120,7 @@ func (x *QueryRequest) String() string {
 func (*QueryRequest) ProtoMessage() {}
 
 func (x *QueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[2]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -308,7 +133,7 @@ func (x *QueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRequest.ProtoReflect.Descriptor instead.
 func (*QueryRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{2}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *QueryRequest) GetCommunity() int64 {
@@ -376,7 +201,7 @@ type Paging struct {
 
 func (x *Paging) Reset() {
 	*x = Paging{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -388,7 +213,7 @@ func (x *Paging) String() string {
 func (*Paging) ProtoMessage() {}
 
 func (x *Paging) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -401,7 +226,7 @@ func (x *Paging) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Paging.ProtoReflect.Descriptor instead.
 func (*Paging) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{3}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Paging) GetAfterId() []byte {
@@ -453,7 +278,7 @@ type QueryResponse struct {
 
 func (x *QueryResponse) Reset() {
 	*x = QueryResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -465,7 +290,7 @@ func (x *QueryResponse) String() string {
 func (*QueryResponse) ProtoMessage() {}
 
 func (x *QueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -478,7 +303,7 @@ func (x *QueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResponse.ProtoReflect.Descriptor instead.
 func (*QueryResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{4}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *QueryResponse) GetPosition() *v1.Position {
@@ -545,7 +370,7 @@ type ListIDsRequest struct {
 
 func (x *ListIDsRequest) Reset() {
 	*x = ListIDsRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -557,7 +382,7 @@ func (x *ListIDsRequest) String() string {
 func (*ListIDsRequest) ProtoMessage() {}
 
 func (x *ListIDsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -570,7 +395,7 @@ func (x *ListIDsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIDsRequest.ProtoReflect.Descriptor instead.
 func (*ListIDsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{5}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListIDsRequest) GetCommunity() int64 {
@@ -607,7 +432,7 @@ type ListIDsResponse struct {
 
 func (x *ListIDsResponse) Reset() {
 	*x = ListIDsResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -619,7 +444,7 @@ func (x *ListIDsResponse) String() string {
 func (*ListIDsResponse) ProtoMessage() {}
 
 func (x *ListIDsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -632,7 +457,7 @@ func (x *ListIDsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIDsResponse.ProtoReflect.Descriptor instead.
 func (*ListIDsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{6}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListIDsResponse) GetCreatedAt() []int64 {
@@ -664,7 +489,7 @@ type CountRequest struct {
 
 func (x *CountRequest) Reset() {
 	*x = CountRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +501,7 @@ func (x *CountRequest) String() string {
 func (*CountRequest) ProtoMessage() {}
 
 func (x *CountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +514,7 @@ func (x *CountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRequest.ProtoReflect.Descriptor instead.
 func (*CountRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{7}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CountRequest) GetCommunity() int64 {
@@ -728,7 +553,7 @@ type CountResponse struct {
 
 func (x *CountResponse) Reset() {
 	*x = CountResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -740,7 +565,7 @@ func (x *CountResponse) String() string {
 func (*CountResponse) ProtoMessage() {}
 
 func (x *CountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -753,7 +578,7 @@ func (x *CountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountResponse.ProtoReflect.Descriptor instead.
 func (*CountResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{8}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CountResponse) GetCount() uint64 {
@@ -786,7 +611,7 @@ type ResolveCommunityRequest struct {
 
 func (x *ResolveCommunityRequest) Reset() {
 	*x = ResolveCommunityRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +623,7 @@ func (x *ResolveCommunityRequest) String() string {
 func (*ResolveCommunityRequest) ProtoMessage() {}
 
 func (x *ResolveCommunityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +636,7 @@ func (x *ResolveCommunityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveCommunityRequest.ProtoReflect.Descriptor instead.
 func (*ResolveCommunityRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{9}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ResolveCommunityRequest) GetHost() string {
@@ -873,7 +698,7 @@ type ResolveCommunityResponse struct {
 
 func (x *ResolveCommunityResponse) Reset() {
 	*x = ResolveCommunityResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +710,7 @@ func (x *ResolveCommunityResponse) String() string {
 func (*ResolveCommunityResponse) ProtoMessage() {}
 
 func (x *ResolveCommunityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +723,7 @@ func (x *ResolveCommunityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveCommunityResponse.ProtoReflect.Descriptor instead.
 func (*ResolveCommunityResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{10}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ResolveCommunityResponse) GetCommunity() int64 {
@@ -1014,7 +839,7 @@ type ResolveNameRequest struct {
 
 func (x *ResolveNameRequest) Reset() {
 	*x = ResolveNameRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1026,7 +851,7 @@ func (x *ResolveNameRequest) String() string {
 func (*ResolveNameRequest) ProtoMessage() {}
 
 func (x *ResolveNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1039,7 +864,7 @@ func (x *ResolveNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNameRequest.ProtoReflect.Descriptor instead.
 func (*ResolveNameRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{11}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ResolveNameRequest) GetCommunity() int64 {
@@ -1074,7 +899,7 @@ type ResolveNameResponse struct {
 
 func (x *ResolveNameResponse) Reset() {
 	*x = ResolveNameResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +911,7 @@ func (x *ResolveNameResponse) String() string {
 func (*ResolveNameResponse) ProtoMessage() {}
 
 func (x *ResolveNameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +924,7 @@ func (x *ResolveNameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNameResponse.ProtoReflect.Descriptor instead.
 func (*ResolveNameResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{12}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ResolveNameResponse) GetPubkey() []byte {
@@ -1136,7 +961,7 @@ type CheckAccessRequest struct {
 
 func (x *CheckAccessRequest) Reset() {
 	*x = CheckAccessRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1148,7 +973,7 @@ func (x *CheckAccessRequest) String() string {
 func (*CheckAccessRequest) ProtoMessage() {}
 
 func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1161,7 +986,7 @@ func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessRequest.ProtoReflect.Descriptor instead.
 func (*CheckAccessRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{13}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckAccessRequest) GetCommunity() int64 {
@@ -1233,7 +1058,7 @@ type ChannelCheck struct {
 
 func (x *ChannelCheck) Reset() {
 	*x = ChannelCheck{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1245,7 +1070,7 @@ func (x *ChannelCheck) String() string {
 func (*ChannelCheck) ProtoMessage() {}
 
 func (x *ChannelCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1258,7 +1083,7 @@ func (x *ChannelCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelCheck.ProtoReflect.Descriptor instead.
 func (*ChannelCheck) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{14}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ChannelCheck) GetChannel() string {
@@ -1290,7 +1115,7 @@ type ChannelPermission struct {
 
 func (x *ChannelPermission) Reset() {
 	*x = ChannelPermission{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1302,7 +1127,7 @@ func (x *ChannelPermission) String() string {
 func (*ChannelPermission) ProtoMessage() {}
 
 func (x *ChannelPermission) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1315,7 +1140,7 @@ func (x *ChannelPermission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelPermission.ProtoReflect.Descriptor instead.
 func (*ChannelPermission) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{15}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ChannelPermission) GetAllowed() bool {
@@ -1373,8 +1198,7 @@ type CheckAccessResponse struct {
 	ChannelId int64 `protobuf:"varint,11,opt,name=channel_id,json=channelId,proto3" json:"channel_id,omitempty"`
 	// lapsed lists the keys in banned whose only obstacle is a lease that has ended.
 	Lapsed [][]byte `protobuf:"bytes,12,rep,name=lapsed,proto3" json:"lapsed,omitempty"`
-	// channel_permissions has one entry per channel check, in request order. A replica of an earlier
-	// release leaves it empty.
+	// channel_permissions has one entry per channel check, in request order.
 	ChannelPermissions []*ChannelPermission `protobuf:"bytes,13,rep,name=channel_permissions,json=channelPermissions,proto3" json:"channel_permissions,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -1382,7 +1206,7 @@ type CheckAccessResponse struct {
 
 func (x *CheckAccessResponse) Reset() {
 	*x = CheckAccessResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1394,7 +1218,7 @@ func (x *CheckAccessResponse) String() string {
 func (*CheckAccessResponse) ProtoMessage() {}
 
 func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1407,7 +1231,7 @@ func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessResponse.ProtoReflect.Descriptor instead.
 func (*CheckAccessResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{16}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CheckAccessResponse) GetAllowed() []bool {
@@ -1515,7 +1339,7 @@ type Guest struct {
 
 func (x *Guest) Reset() {
 	*x = Guest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1527,7 +1351,7 @@ func (x *Guest) String() string {
 func (*Guest) ProtoMessage() {}
 
 func (x *Guest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1540,7 +1364,7 @@ func (x *Guest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guest.ProtoReflect.Descriptor instead.
 func (*Guest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{17}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Guest) GetPubkey() []byte {
@@ -1573,7 +1397,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1585,7 +1409,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1598,7 +1422,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{18}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Agent) GetPubkey() []byte {
@@ -1626,22 +1450,7 @@ var File_apiary_search_v1_search_proto protoreflect.FileDescriptor
 
 const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/page.proto\x1a\x1bapiary/search/v1/text.proto\"\xce\x01\n" +
-	"\x11RunQueriesRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\x124\n" +
-	"\x05query\x18\x02 \x01(\v2\x1e.apiary.search.v1.QueryRequestR\x05query\x12\x1d\n" +
-	"\n" +
-	"timeout_ms\x18\x03 \x01(\rR\ttimeoutMs\x12 \n" +
-	"\vtraceparent\x18\x04 \x01(\tR\vtraceparent\x12\x1a\n" +
-	"\bconsumed\x18\x05 \x01(\rR\bconsumed\x12\x16\n" +
-	"\x06cancel\x18\x06 \x01(\bR\x06cancel\"\xac\x01\n" +
-	"\x12RunQueriesResponse\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\x12;\n" +
-	"\bresponse\x18\x02 \x01(\v2\x1f.apiary.search.v1.QueryResponseR\bresponse\x12\x12\n" +
-	"\x04done\x18\x03 \x01(\bR\x04done\x12\x16\n" +
-	"\x06status\x18\x04 \x01(\fR\x06status\x12\x1d\n" +
-	"\n" +
-	"work_nanos\x18\x05 \x01(\x03R\tworkNanos\"\xc8\x02\n" +
+	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/page.proto\x1a\x1bapiary/search/v1/text.proto\"\xc8\x02\n" +
 	"\fQueryRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
@@ -1753,10 +1562,9 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\fCompleteness\x12\x1c\n" +
 	"\x18COMPLETENESS_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15COMPLETENESS_FINISHED\x10\x01\x12\x15\n" +
-	"\x11COMPLETENESS_MORE\x10\x022\xae\x06\n" +
-	"\rSearchService\x12[\n" +
-	"\n" +
-	"RunQueries\x12#.apiary.search.v1.RunQueriesRequest\x1a$.apiary.search.v1.RunQueriesResponse(\x010\x01\x12W\n" +
+	"\x11COMPLETENESS_MORE\x10\x022\x9d\x06\n" +
+	"\rSearchService\x12J\n" +
+	"\x05Query\x12\x1e.apiary.search.v1.QueryRequest\x1a\x1f.apiary.search.v1.QueryResponse0\x01\x12W\n" +
 	"\n" +
 	"SearchText\x12#.apiary.search.v1.SearchTextRequest\x1a$.apiary.search.v1.SearchTextResponse\x12W\n" +
 	"\n" +
@@ -1781,80 +1589,76 @@ func file_apiary_search_v1_search_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_apiary_search_v1_search_proto_goTypes = []any{
 	(Completeness)(0),                // 0: apiary.search.v1.Completeness
-	(*RunQueriesRequest)(nil),        // 1: apiary.search.v1.RunQueriesRequest
-	(*RunQueriesResponse)(nil),       // 2: apiary.search.v1.RunQueriesResponse
-	(*QueryRequest)(nil),             // 3: apiary.search.v1.QueryRequest
-	(*Paging)(nil),                   // 4: apiary.search.v1.Paging
-	(*QueryResponse)(nil),            // 5: apiary.search.v1.QueryResponse
-	(*ListIDsRequest)(nil),           // 6: apiary.search.v1.ListIDsRequest
-	(*ListIDsResponse)(nil),          // 7: apiary.search.v1.ListIDsResponse
-	(*CountRequest)(nil),             // 8: apiary.search.v1.CountRequest
-	(*CountResponse)(nil),            // 9: apiary.search.v1.CountResponse
-	(*ResolveCommunityRequest)(nil),  // 10: apiary.search.v1.ResolveCommunityRequest
-	(*ResolveCommunityResponse)(nil), // 11: apiary.search.v1.ResolveCommunityResponse
-	(*ResolveNameRequest)(nil),       // 12: apiary.search.v1.ResolveNameRequest
-	(*ResolveNameResponse)(nil),      // 13: apiary.search.v1.ResolveNameResponse
-	(*CheckAccessRequest)(nil),       // 14: apiary.search.v1.CheckAccessRequest
-	(*ChannelCheck)(nil),             // 15: apiary.search.v1.ChannelCheck
-	(*ChannelPermission)(nil),        // 16: apiary.search.v1.ChannelPermission
-	(*CheckAccessResponse)(nil),      // 17: apiary.search.v1.CheckAccessResponse
-	(*Guest)(nil),                    // 18: apiary.search.v1.Guest
-	(*Agent)(nil),                    // 19: apiary.search.v1.Agent
-	nil,                              // 20: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	(*v1.Principal)(nil),             // 21: apiary.common.v1.Principal
-	(*v1.Filter)(nil),                // 22: apiary.common.v1.Filter
-	(*v1.Position)(nil),              // 23: apiary.common.v1.Position
-	(*SearchTextRequest)(nil),        // 24: apiary.search.v1.SearchTextRequest
-	(*QueryGraphRequest)(nil),        // 25: apiary.search.v1.QueryGraphRequest
-	(*ReadPageRequest)(nil),          // 26: apiary.search.v1.ReadPageRequest
-	(*SearchTextResponse)(nil),       // 27: apiary.search.v1.SearchTextResponse
-	(*QueryGraphResponse)(nil),       // 28: apiary.search.v1.QueryGraphResponse
-	(*ReadPageResponse)(nil),         // 29: apiary.search.v1.ReadPageResponse
+	(*QueryRequest)(nil),             // 1: apiary.search.v1.QueryRequest
+	(*Paging)(nil),                   // 2: apiary.search.v1.Paging
+	(*QueryResponse)(nil),            // 3: apiary.search.v1.QueryResponse
+	(*ListIDsRequest)(nil),           // 4: apiary.search.v1.ListIDsRequest
+	(*ListIDsResponse)(nil),          // 5: apiary.search.v1.ListIDsResponse
+	(*CountRequest)(nil),             // 6: apiary.search.v1.CountRequest
+	(*CountResponse)(nil),            // 7: apiary.search.v1.CountResponse
+	(*ResolveCommunityRequest)(nil),  // 8: apiary.search.v1.ResolveCommunityRequest
+	(*ResolveCommunityResponse)(nil), // 9: apiary.search.v1.ResolveCommunityResponse
+	(*ResolveNameRequest)(nil),       // 10: apiary.search.v1.ResolveNameRequest
+	(*ResolveNameResponse)(nil),      // 11: apiary.search.v1.ResolveNameResponse
+	(*CheckAccessRequest)(nil),       // 12: apiary.search.v1.CheckAccessRequest
+	(*ChannelCheck)(nil),             // 13: apiary.search.v1.ChannelCheck
+	(*ChannelPermission)(nil),        // 14: apiary.search.v1.ChannelPermission
+	(*CheckAccessResponse)(nil),      // 15: apiary.search.v1.CheckAccessResponse
+	(*Guest)(nil),                    // 16: apiary.search.v1.Guest
+	(*Agent)(nil),                    // 17: apiary.search.v1.Agent
+	nil,                              // 18: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	(*v1.Principal)(nil),             // 19: apiary.common.v1.Principal
+	(*v1.Filter)(nil),                // 20: apiary.common.v1.Filter
+	(*v1.Position)(nil),              // 21: apiary.common.v1.Position
+	(*SearchTextRequest)(nil),        // 22: apiary.search.v1.SearchTextRequest
+	(*QueryGraphRequest)(nil),        // 23: apiary.search.v1.QueryGraphRequest
+	(*ReadPageRequest)(nil),          // 24: apiary.search.v1.ReadPageRequest
+	(*SearchTextResponse)(nil),       // 25: apiary.search.v1.SearchTextResponse
+	(*QueryGraphResponse)(nil),       // 26: apiary.search.v1.QueryGraphResponse
+	(*ReadPageResponse)(nil),         // 27: apiary.search.v1.ReadPageResponse
 }
 var file_apiary_search_v1_search_proto_depIdxs = []int32{
-	3,  // 0: apiary.search.v1.RunQueriesRequest.query:type_name -> apiary.search.v1.QueryRequest
-	5,  // 1: apiary.search.v1.RunQueriesResponse.response:type_name -> apiary.search.v1.QueryResponse
-	21, // 2: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
-	22, // 3: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
-	4,  // 4: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
-	23, // 5: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
-	23, // 6: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
-	0,  // 7: apiary.search.v1.QueryResponse.completeness:type_name -> apiary.search.v1.Completeness
-	21, // 8: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
-	22, // 9: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
-	21, // 10: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
-	22, // 11: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
-	20, // 12: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	15, // 13: apiary.search.v1.CheckAccessRequest.channel_checks:type_name -> apiary.search.v1.ChannelCheck
-	19, // 14: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
-	18, // 15: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
-	16, // 16: apiary.search.v1.CheckAccessResponse.channel_permissions:type_name -> apiary.search.v1.ChannelPermission
-	1,  // 17: apiary.search.v1.SearchService.RunQueries:input_type -> apiary.search.v1.RunQueriesRequest
-	24, // 18: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
-	25, // 19: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
-	26, // 20: apiary.search.v1.SearchService.ReadPage:input_type -> apiary.search.v1.ReadPageRequest
-	8,  // 21: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
-	6,  // 22: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
-	10, // 23: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
-	12, // 24: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
-	14, // 25: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
-	2,  // 26: apiary.search.v1.SearchService.RunQueries:output_type -> apiary.search.v1.RunQueriesResponse
-	27, // 27: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
-	28, // 28: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
-	29, // 29: apiary.search.v1.SearchService.ReadPage:output_type -> apiary.search.v1.ReadPageResponse
-	9,  // 30: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
-	7,  // 31: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
-	11, // 32: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
-	13, // 33: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
-	17, // 34: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
-	26, // [26:35] is the sub-list for method output_type
-	17, // [17:26] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	19, // 0: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
+	20, // 1: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
+	2,  // 2: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
+	21, // 3: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
+	21, // 4: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
+	0,  // 5: apiary.search.v1.QueryResponse.completeness:type_name -> apiary.search.v1.Completeness
+	19, // 6: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
+	20, // 7: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
+	19, // 8: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
+	20, // 9: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
+	18, // 10: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	13, // 11: apiary.search.v1.CheckAccessRequest.channel_checks:type_name -> apiary.search.v1.ChannelCheck
+	17, // 12: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
+	16, // 13: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
+	14, // 14: apiary.search.v1.CheckAccessResponse.channel_permissions:type_name -> apiary.search.v1.ChannelPermission
+	1,  // 15: apiary.search.v1.SearchService.Query:input_type -> apiary.search.v1.QueryRequest
+	22, // 16: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
+	23, // 17: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
+	24, // 18: apiary.search.v1.SearchService.ReadPage:input_type -> apiary.search.v1.ReadPageRequest
+	6,  // 19: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
+	4,  // 20: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
+	8,  // 21: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
+	10, // 22: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
+	12, // 23: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
+	3,  // 24: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
+	25, // 25: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
+	26, // 26: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
+	27, // 27: apiary.search.v1.SearchService.ReadPage:output_type -> apiary.search.v1.ReadPageResponse
+	7,  // 28: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
+	5,  // 29: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
+	9,  // 30: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
+	11, // 31: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
+	15, // 32: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
+	24, // [24:33] is the sub-list for method output_type
+	15, // [15:24] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_search_proto_init() }
@@ -1871,7 +1675,7 @@ func file_apiary_search_v1_search_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_search_proto_rawDesc), len(file_apiary_search_v1_search_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

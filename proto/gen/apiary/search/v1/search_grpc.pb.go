@@ -21,7 +21,7 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	SearchService_RunQueries_FullMethodName       = "/apiary.search.v1.SearchService/RunQueries"
+	SearchService_Query_FullMethodName            = "/apiary.search.v1.SearchService/Query"
 	SearchService_SearchText_FullMethodName       = "/apiary.search.v1.SearchService/SearchText"
 	SearchService_QueryGraph_FullMethodName       = "/apiary.search.v1.SearchService/QueryGraph"
 	SearchService_ReadPage_FullMethodName         = "/apiary.search.v1.SearchService/ReadPage"
@@ -38,8 +38,9 @@ const (
 //
 // SearchService serves reads. All calls are idempotent and may be retried on any replica.
 type SearchServiceClient interface {
-	// RunQueries runs concurrent queries on one long-lived stream. See package querymux.
-	RunQueries(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[RunQueriesRequest, RunQueriesResponse], error)
+	// Query returns stored events in one or more responses. An error can follow the events of an
+	// incomplete result. The response header reports the server's work; see rpc.MeterWork.
+	Query(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[QueryResponse], error)
 	// SearchText returns a page of full-text matches with snippets.
 	SearchText(ctx context.Context, in *SearchTextRequest, opts ...grpc.CallOption) (*SearchTextResponse, error)
 	// QueryGraph traverses the references in the events that the principal can read.
@@ -68,18 +69,24 @@ func NewSearchServiceClient(cc grpc.ClientConnInterface) SearchServiceClient {
 	return &searchServiceClient{cc}
 }
 
-func (c *searchServiceClient) RunQueries(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[RunQueriesRequest, RunQueriesResponse], error) {
+func (c *searchServiceClient) Query(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[QueryResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &SearchService_ServiceDesc.Streams[0], SearchService_RunQueries_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &SearchService_ServiceDesc.Streams[0], SearchService_Query_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
-	x := &grpc.GenericClientStream[RunQueriesRequest, RunQueriesResponse]{ClientStream: stream}
+	x := &grpc.GenericClientStream[QueryRequest, QueryResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
 	return x, nil
 }
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type SearchService_RunQueriesClient = grpc.BidiStreamingClient[RunQueriesRequest, RunQueriesResponse]
+type SearchService_QueryClient = grpc.ServerStreamingClient[QueryResponse]
 
 func (c *searchServiceClient) SearchText(ctx context.Context, in *SearchTextRequest, opts ...grpc.CallOption) (*SearchTextResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -167,8 +174,9 @@ func (c *searchServiceClient) CheckAccess(ctx context.Context, in *CheckAccessRe
 //
 // SearchService serves reads. All calls are idempotent and may be retried on any replica.
 type SearchServiceServer interface {
-	// RunQueries runs concurrent queries on one long-lived stream. See package querymux.
-	RunQueries(grpc.BidiStreamingServer[RunQueriesRequest, RunQueriesResponse]) error
+	// Query returns stored events in one or more responses. An error can follow the events of an
+	// incomplete result. The response header reports the server's work; see rpc.MeterWork.
+	Query(*QueryRequest, grpc.ServerStreamingServer[QueryResponse]) error
 	// SearchText returns a page of full-text matches with snippets.
 	SearchText(context.Context, *SearchTextRequest) (*SearchTextResponse, error)
 	// QueryGraph traverses the references in the events that the principal can read.
@@ -197,8 +205,8 @@ type SearchServiceServer interface {
 // pointer dereference when methods are called.
 type UnimplementedSearchServiceServer struct{}
 
-func (UnimplementedSearchServiceServer) RunQueries(grpc.BidiStreamingServer[RunQueriesRequest, RunQueriesResponse]) error {
-	return status.Error(codes.Unimplemented, "method RunQueries not implemented")
+func (UnimplementedSearchServiceServer) Query(*QueryRequest, grpc.ServerStreamingServer[QueryResponse]) error {
+	return status.Error(codes.Unimplemented, "method Query not implemented")
 }
 func (UnimplementedSearchServiceServer) SearchText(context.Context, *SearchTextRequest) (*SearchTextResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SearchText not implemented")
@@ -245,12 +253,16 @@ func RegisterSearchServiceServer(s grpc.ServiceRegistrar, srv SearchServiceServe
 	s.RegisterService(&SearchService_ServiceDesc, srv)
 }
 
-func _SearchService_RunQueries_Handler(srv interface{}, stream grpc.ServerStream) error {
-	return srv.(SearchServiceServer).RunQueries(&grpc.GenericServerStream[RunQueriesRequest, RunQueriesResponse]{ServerStream: stream})
+func _SearchService_Query_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(QueryRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(SearchServiceServer).Query(m, &grpc.GenericServerStream[QueryRequest, QueryResponse]{ServerStream: stream})
 }
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type SearchService_RunQueriesServer = grpc.BidiStreamingServer[RunQueriesRequest, RunQueriesResponse]
+type SearchService_QueryServer = grpc.ServerStreamingServer[QueryResponse]
 
 func _SearchService_SearchText_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SearchTextRequest)
@@ -438,10 +450,9 @@ var SearchService_ServiceDesc = grpc.ServiceDesc{
 	},
 	Streams: []grpc.StreamDesc{
 		{
-			StreamName:    "RunQueries",
-			Handler:       _SearchService_RunQueries_Handler,
+			StreamName:    "Query",
+			Handler:       _SearchService_Query_Handler,
 			ServerStreams: true,
-			ClientStreams: true,
 		},
 	},
 	Metadata: "apiary/search/v1/search.proto",
