@@ -48,12 +48,6 @@ var (
 	ReleaseTurn = define[TurnRef, Empty](Route{
 		Pattern: "POST /api/turns/{turn}/release", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
 	})
-	// NarrowTurn removes channels and repositories from what a running turn can read. It never adds any. A harness
-	// calls it before the turn reads anything, so that the turn has no more access than the turns that wrote its files.
-	NarrowTurn = define[TurnSources, Empty](Route{
-		Pattern: "POST /api/turns/{turn}/narrow", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
-		MaxBody: 32 << 10,
-	})
 	// UseRemote asks whether a turn may fetch or push a repository on a Git host, which the harness
 	// has granted to the turn's channel. The rules for the channel's own repositories apply. Once the
 	// turn may fetch, the relay stops the turn if it loses that right, so the harness need not ask
@@ -137,6 +131,9 @@ type Turn struct {
 	Template string `json:"template,omitempty"`
 	// Channels are the IDs of the channels that the credential can read now.
 	Channels []string `json:"channels"`
+	// Guests are the community's guests in Channel, even banned ones. A turn must not receive files from before one
+	// of them joined, because the files can hold what that guest may not read.
+	Guests []nostr.PubKey `json:"guests,omitempty"`
 	// Conversation identifies the thread, in 32 hex digits. A direct message channel counts as one thread.
 	Conversation string `json:"conversation"`
 	// Direct is true in a direct message channel. There, the reply to a top-level prompt starts no thread.
@@ -159,15 +156,6 @@ type Turn struct {
 	Branch string `json:"branch"`
 	// Repositories lists the repositories that the credential can clone, up to 50. Those of Channel come first.
 	Repositories []TurnRepository `json:"repositories,omitempty"`
-}
-
-// TurnSources lists what a turn may continue to read.
-type TurnSources struct {
-	Turn string `json:"-" path:"turn"`
-	// Channels are IDs from Turn.Channels. The turn's own channel always remains.
-	Channels []string `json:"channels,omitempty"`
-	// Repositories are names from Turn.Repositories. The channel of each must be in Channels.
-	Repositories []string `json:"repositories,omitempty"`
 }
 
 // TurnRepository is a Git repository that a turn can clone.

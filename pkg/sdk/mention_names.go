@@ -20,9 +20,32 @@ const (
 // MentionNames tags the members of an unsigned event's channel whom its text names as @Name. It
 // looks up the first 10 names, and adds no tags if the user may not list the members.
 func (c *Client) MentionNames(ctx context.Context, event *nostr.Event) error {
+	members, err := c.namedMembers(ctx, event)
+	Mention(event, mention.Find(event.Content, members)...)
+	return err
+}
+
+// AmbiguousNames returns, in lowercase, the @Names in a message that reach nobody because several members of
+// its channel share them. It omits a name if the message tags one of those members.
+func (c *Client) AmbiguousNames(ctx context.Context, event *nostr.Event) (names []string, err error) {
+	members, err := c.namedMembers(ctx, event)
+	isTagged := func(key nostr.PubKey) bool {
+		return slices.ContainsFunc(event.Tags, func(t nostr.Tag) bool { return t.Key() == "p" && t.Value() == key.String() })
+	}
+	for name, keys := range mention.Ambiguous(event.Content, members) {
+		if !slices.ContainsFunc(keys, isTagged) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+// namedMembers is like named for the members of an event's channel.
+func (c *Client) namedMembers(ctx context.Context, event *nostr.Event) (map[string][]nostr.PubKey, error) {
 	channel, ok := event.Channel()
-	if !ok || !mention.Any(event.Content) {
-		return nil
+	if !ok {
+		return nil, nil
 	}
 	members, err := named(event.Content, func(search string) (api.UserPage, error) {
 		q := api.ChannelMemberQuery{Channel: channel}
@@ -30,10 +53,9 @@ func (c *Client) MentionNames(ctx context.Context, event *nostr.Event) error {
 		return api.ListChannelMembers.Call(ctx, c, q)
 	})
 	if isHidden(err) { // the write may still be allowed
-		return nil
+		return nil, nil
 	}
-	Mention(event, members...)
-	return err
+	return members, err
 }
 
 // Outsiders returns the people and agents whom a message mentions, by a tag or as @Name, but who
@@ -44,12 +66,13 @@ func (c *Client) Outsiders(ctx context.Context, event *nostr.Event) ([]api.User,
 	if !ok {
 		return nil, nil
 	}
-	keys, err := named(event.Content, func(search string) (api.UserPage, error) {
+	users, err := named(event.Content, func(search string) (api.UserPage, error) {
 		return api.FindUsers.Call(ctx, c, api.Paging{Search: search})
 	})
 	if err != nil && !isHidden(err) {
 		return nil, err
 	}
+	keys := mention.Find(event.Content, users)
 	for _, tag := range event.Tags {
 		if key, err := nostr.ParsePubKey(tag.Value()); err == nil && tag.Key() == "p" && !slices.Contains(keys, key) {
 			keys = append(keys, key)
@@ -83,8 +106,8 @@ func (c *Client) Outsiders(ctx context.Context, event *nostr.Event) ([]api.User,
 
 func isHidden(err error) bool { return errors.Is(err, ErrDenied) || errors.Is(err, ErrNotFound) }
 
-// named returns the users of a list whom text names as @Name. find searches that list.
-func named(text string, find func(search string) (api.UserPage, error)) ([]nostr.PubKey, error) {
+// named returns by name the users of a list whom text may mean by an @Name. find searches that list.
+func named(text string, find func(search string) (api.UserPage, error)) (map[string][]nostr.PubKey, error) {
 	keysByName := map[string][]nostr.PubKey{}
 	mentions := mention.Candidates(text)
 	for _, names := range mentions[:min(len(mentions), maxMentions)] {
@@ -102,5 +125,5 @@ func named(text string, find func(search string) (api.UserPage, error)) ([]nostr
 			}
 		}
 	}
-	return mention.Find(text, keysByName), nil
+	return keysByName, nil
 }

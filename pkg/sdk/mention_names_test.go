@@ -11,6 +11,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/mention"
 	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 )
 
@@ -39,9 +40,9 @@ func TestNamed_AgreesWithTheWebApp(t *testing.T) {
 	}
 	for _, c := range table.Cases {
 		t.Run(c.Text, func(t *testing.T) {
-			keys, err := named(c.Text, find)
+			users, err := named(c.Text, find)
 			require.NoError(t, err)
-			names := convert(keys, func(key nostr.PubKey) string { return table.Names[key[0]] })
+			names := convert(mention.Find(c.Text, users), func(key nostr.PubKey) string { return table.Names[key[0]] })
 			require.Equal(t, strings.Join(c.Mentions, ", "), strings.Join(names, ", "))
 		})
 	}

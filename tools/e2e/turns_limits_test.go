@@ -100,6 +100,11 @@ func testMentionOfOutsiders(t *testing.T, h hosting) {
 	result := h.toolsWith(token.Secret).call(t, "send_message", "channel", "team-name", "text", text)
 	require.Contains(t, result, "Claude is not in this channel")
 	require.NotContains(t, result, "Helper")
+
+	h.create(d.bob, api.AgentSettings{Name: "Helper"}, "team")
+	h.cluster.Settle(t, h.host)
+	result = h.toolsWith(token.Secret).call(t, "send_message", "channel", "team-name", "text", "@Helper, look")
+	require.Contains(t, result, "@helper reached nobody")
 }
 
 // The harness's renewals and Alice's turn use the same key as Bob's turn. Bob's bot shares Bob's rates.

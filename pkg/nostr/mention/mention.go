@@ -76,11 +76,24 @@ func Find[Key comparable](text string, keysByName map[string][]Key) []Key {
 	known := foldNames(keysByName)
 	found := []Key{}
 	for _, names := range Candidates(text) {
-		if keys := longestMatch(names, known); len(keys) == 1 && !slices.Contains(found, keys[0]) {
+		if keys := known[longestMatch(names, known)]; len(keys) == 1 && !slices.Contains(found, keys[0]) {
 			found = append(found, keys[0])
 		}
 	}
 	return found
+}
+
+// Ambiguous returns the mentions that Find ignores because several keys share the name. It maps each name, as
+// Fold returns it, to those keys.
+func Ambiguous[Key comparable](text string, keysByName map[string][]Key) map[string][]Key {
+	known := foldNames(keysByName)
+	ambiguous := map[string][]Key{}
+	for _, names := range Candidates(text) {
+		if name := longestMatch(names, known); len(known[name]) > 1 {
+			ambiguous[name] = known[name]
+		}
+	}
+	return ambiguous
 }
 
 // Missed returns up to five mentions for which Find returns no key, each as @ and its first word in lowercase.
@@ -88,28 +101,29 @@ func Missed[Key comparable](text string, keysByName map[string][]Key) (missed []
 	known := foldNames(keysByName)
 	for _, names := range Candidates(scope.ReplaceAllString(text, "/")) {
 		name := "@" + strings.ToLower(word.FindString(names[len(names)-1]))
-		if name != "@" && len(longestMatch(names, known)) != 1 && !slices.Contains(missed, name) {
+		if name != "@" && len(known[longestMatch(names, known)]) != 1 && !slices.Contains(missed, name) {
 			missed = append(missed, name)
 		}
 	}
 	return missed[:min(len(missed), maxMissed)]
 }
 
-// longestMatch returns the keys of the last of names that is known.
-func longestMatch[Key comparable](names []string, known map[string][]Key) []Key {
+// longestMatch returns the last of names that is known, or else an unknown name. The result is folded.
+func longestMatch[Key comparable](names []string, known map[string][]Key) (folded string) {
 	for _, name := range slices.Backward(names) {
-		if keys := known[fold(name)]; len(keys) > 0 {
-			return keys
+		folded = Fold(name)
+		if len(known[folded]) > 0 {
+			break
 		}
 	}
-	return nil
+	return folded
 }
 
-// foldNames merges the names that fold treats as equal, and lists each key once per name.
+// foldNames merges the names that Fold treats as equal, and lists each key once per name.
 func foldNames[Key comparable](keysByName map[string][]Key) map[string][]Key {
 	known := make(map[string][]Key, len(keysByName))
 	for name, keys := range keysByName {
-		name = fold(name)
+		name = Fold(name)
 		for _, key := range keys {
 			if !slices.Contains(known[name], key) {
 				known[name] = append(known[name], key)
@@ -119,8 +133,8 @@ func foldNames[Key comparable](keysByName map[string][]Key) map[string][]Key {
 	return known
 }
 
-// fold returns the same text for names that differ only in case, width or the encoding of accents.
-func fold(name string) string {
+// Fold returns the same text for names that differ only in case, width or the encoding of accents.
+func Fold(name string) string {
 	return strings.ReplaceAll(strings.ToLower(norm.NFKC.String(name)), "ς", "σ")
 }
 

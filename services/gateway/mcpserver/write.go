@@ -80,6 +80,10 @@ func (w workspace) publish(ctx context.Context, event *nostr.Event) (string, err
 	for _, u := range outsiders {
 		lines = append(lines, userLabel(u.Name, u.PubKey)+" is not in this channel, so a member must add them first.")
 	}
+	ambiguous, _ := w.relay.AmbiguousNames(ctx, event)
+	for _, name := range ambiguous {
+		lines = append(lines, "@"+name+" reached nobody, because several members have that name.")
+	}
 	return strings.Join(lines, "\n"), nil
 }
 

@@ -185,7 +185,7 @@ func newRunner(ctx context.Context, cfg Config, relay *sdk.Client) (*runner, err
 // selfTest starts a container and the program once, so that a fault is reported at startup instead of in
 // a thread. It sets r.status.Program.
 func (r *runner) selfTest(ctx context.Context) error {
-	dir, err := r.store.Open(ctx, rand.Text(), "", nil)
+	dir, err := r.store.Open(ctx, rand.Text(), "")
 	if err != nil {
 		return fmt.Errorf("%w; check --data", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -119,10 +120,11 @@ for name in first second; do echo >$name; git add .; git commit -qm Fix; done; g
 	require.Regexp(t, `Fix\n first .*\n second .*\n 2 files changed`, output)
 }
 
-func TestHasUnpushedWork_FindsChangesAndCommits(t *testing.T) {
+func TestCollect_SaysThatWorkIsNotPushed(t *testing.T) {
 	t.Parallel()
 	h := startTeam(t, "").start()
-	w := startWorkspace(t, h, openThread(t, h.store, "a"))
+	dir := openThread(t, h.store, "a")
+	w := startWorkspace(t, h, dir)
 	claim := newTestTurn(t, h).claim
 	require.NoError(t, h.launcher.prepare(t.Context(), w, claim, &h.launcher.repositories(claim.Turn)[0]))
 	for _, step := range []struct {
@@ -137,7 +139,11 @@ func TestHasUnpushedWork_FindsChangesAndCommits(t *testing.T) {
 	} {
 		_, err := w.container.RunScript(t.Context(), w.checkout.StartDir, nil, step.script)
 		require.NoError(t, err)
-		require.Equal(t, step.isUnpushed, checkout.HasUnpushedWork(t.Context(), w.container), step.script)
+		running := newTestTurn(t, h)
+		_, err = running.collect(t.Context(), w, dir, nil)
+		require.NoError(t, err)
+		require.Equal(t, step.isUnpushed, dir.Unpushed, step.script)
+		require.Equal(t, step.isUnpushed, strings.Contains(strings.Join(running.notes, " "), "not pushed"), step.script)
 	}
 }
 

@@ -197,9 +197,9 @@ func TestRunner_KeepsTheProgramFromReadingItsLog(t *testing.T) {
 	require.Contains(t, string(output), "got []")
 }
 
-func openThread(t *testing.T, s threadstore.Store, key string, authority ...string) *threadstore.Dir {
+func openThread(t *testing.T, s threadstore.Store, key string) *threadstore.Dir {
 	t.Helper()
-	dir, err := s.Open(t.Context(), key, "", authority)
+	dir, err := s.Open(t.Context(), key, "")
 	require.NoError(t, err)
 	t.Cleanup(dir.Close)
 	return dir

@@ -106,8 +106,9 @@ type workspace struct {
 	log       *slog.Logger
 	// introduction tells the model where it is working.
 	introduction string
-	// checkout is set by launcher.prepare.
-	checkout checkout.Result
+	// launcher.prepare sets checkout and sessionMeta.
+	checkout    checkout.Result
+	sessionMeta acp.Meta
 }
 
 // start starts a container with the files of dir. The caller must remove the container.
@@ -140,7 +141,8 @@ func (l *launcher) prepare(
 	if err != nil {
 		return err
 	}
-	w.proxy.AllowModels(append(program.ModelNames(environment.Env), l.settings.Model))
+	w.proxy.AllowModels(append(environment.Models, l.settings.Model))
+	w.sessionMeta = environment.SessionMeta
 	if len(environment.Replaced) > 0 {
 		l.warnOnce.Do(func() {
 			w.log.WarnContext(ctx, "replacing variables of the image", slog.Any("variables", environment.Replaced))
@@ -172,6 +174,7 @@ func (l *launcher) startProgram(
 	if err != nil {
 		return nil, "", fmt.Errorf("%w; %s", err, l.program.InstallAdvice(l.settings.IsSandboxed))
 	}
+	p.SessionMeta = w.sessionMeta
 	p.ForgetsCanceledPrompt = l.program.ForgetsCanceledPrompt
 	if version, err = p.Initialize(ctx); err == nil {
 		err = l.program.CheckVersion(version, l.settings.IsSandboxed)

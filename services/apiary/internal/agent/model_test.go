@@ -14,9 +14,9 @@ func TestConfigure_NamesTheModelForEachProgram(t *testing.T) {
 	const name = "openai/gpt-oss-20b"
 	for i, want := range [][]string{
 		{"ANTHROPIC_MODEL=" + name, "ANTHROPIC_DEFAULT_HAIKU_MODEL=" + name, "ANTHROPIC_DEFAULT_OPUS_MODEL=large"},
-		{`CODEX_CONFIG={"model":"` + name + `","own":1}`},
+		{`CODEX_CONFIG={"features.image_generation":false,"model":"` + name + `","own":1,"web_search":"disabled"}`},
 		{"GEMINI_MODEL=" + name},
-		{`OPENCODE_CONFIG_CONTENT={"model":"compatible/` + name + `",`},
+		{`OPENCODE_CONFIG_CONTENT={"disabled_providers":["opencode"],"model":"compatible/` + name + `",`},
 	} {
 		known := program.Known[i]
 		cfg := scriptConfig(t, "")

@@ -281,8 +281,7 @@ func (t *turn) checkBudget(ctx context.Context) error {
 func (t *turn) authority() proxy.Turn {
 	l := t.launcher
 	return proxy.Turn{
-		Token: t.claim.Turn.Token, Repositories: repositoryNames(t.claim.Turn),
-		Grants: l.grants.For(t.claim.Turn), Branch: l.branchPrefix.Branch(t.claim.Turn),
+		Token: t.claim.Turn.Token, Grants: l.grants.For(t.claim.Turn), Branch: l.branchPrefix.Branch(t.claim.Turn),
 		MaxPushBytes: l.maxThreadBytes, AuthorizePush: t.authorizePush, CheckBudget: t.checkBudget, Fail: t.fail,
 		Secrets: l.secrets, Activity: t.activity, Log: t.log, Metrics: t.metrics.proxy,
 	}
@@ -296,7 +295,7 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 		return api.TurnResult{}, fmt.Errorf("open the thread's directory: %w", err)
 	}
 	defer dir.Close()
-	shared := t.describeFiles(dir)
+	shared := t.describeColleagues(dir)
 	authority := t.authority()
 	authority.BlockTypes = modelapi.NewBlockTypes(dir.BlockTypes)
 	begun := time.Now()
@@ -362,11 +361,6 @@ func (t *turn) converse(
 	}
 	dir.Session = session
 	err = p.Prompt(ctx, blocks, t.transcript)
-	if err == nil {
-		endWait := t.activity.BeginWait("a command that runs in the background", 3*time.Second)
-		err = p.AwaitBackground(ctx, t.transcript)
-		endWait()
-	}
 	if err == nil && t.launcher.program.IsKnown() && !w.proxy.HasTools() {
 		return errNoTools
 	}
@@ -403,8 +397,10 @@ func (t *turn) collect(ctx context.Context, w *workspace, dir *threadstore.Dir, 
 	}
 	result.Text = strings.TrimSpace(result.Text + checkout.DescribePushes(ctx, c, t.activity.Pushes()))
 	dir.Unpushed = checkout.HasUnpushedWork(ctx, c)
-	t.recordUse(dir, w.proxy.FinishFetching())
 	saveErr := c.SaveTo(ctx, dir)
+	if dir.Unpushed && saveErr == nil && !result.Yielded && !errors.Is(err, errPaused) {
+		t.addNote(notPushedNote)
+	}
 	result.Text = strings.TrimSpace(result.Text + c.DescribeDeletions())
 	if saveErr != nil && !c.HasEnded() { // a full directory explains other failures
 		return result, saveErr

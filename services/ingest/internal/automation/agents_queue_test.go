@@ -262,33 +262,31 @@ func TestClaim_TrustsNoRepositoryOfAnotherMember(t *testing.T) {
 	require.Equal(t, "carol", repositories[len(want)-1].Name, "a member's repositories must not crowd out the team's")
 }
 
-func TestNarrowTurn_RemovesSourcesAndAddsNone(t *testing.T) {
+func TestCreateAgent_RefusesTheNameOfTheOwnersOtherAgent(t *testing.T) {
 	t.Parallel()
 	f := newAgentsFixture(t)
-	for _, name := range []string{"general", "kept", "removed", "foreign"} {
-		f.channel("alice", name, "public")
-		f.MustSend("alice", nostr.KindGitRepository, "", nostrtest.Tag("d", name),
-			nostrtest.Tag(kind.RepositoryChannelTag, name))
-	}
-	turn := f.ask("alice", f.create("alice", api.AgentSettings{Name: "Helper"}, "general", "kept", "removed"), "general")
-	narrow := func(harness runningTurn, channels ...string) error {
-		sources := api.TurnSources{Turn: turn.ID, Channels: channels, Repositories: channels}
-		_, err := api.NarrowTurn.Call(t.Context(), harness.runner, sources)
-		return err
-	}
-	stranger := f.ask("alice", f.create("alice", api.AgentSettings{Name: "Other"}, "general"), "general")
-	require.Error(t, narrow(stranger))
-	require.NoError(t, narrow(turn, "kept", "foreign"))
-	require.NoError(t, narrow(turn, "kept", "removed"))
-
-	model, err := f.Bearer(turn.Token)
+	f.PutMember(f.Community, "bob", access.RoleMember)
+	f.create("bob", api.AgentSettings{Name: "Helper"})
+	helper := f.create("alice", api.AgentSettings{Name: "Helper"})
+	other := f.create("alice", api.AgentSettings{Name: "Other"})
+	settings := api.AgentSettings{Name: "helper"}
+	_, err := api.CreateAgent.Call(t.Context(), f.As("alice"), api.AgentRequest{AgentSettings: settings})
+	require.ErrorContains(t, err, "apiary agent token")
+	update := api.AgentUpdate{AgentSettings: settings}
+	update.Agent = other.PubKey
+	_, err = api.UpdateAgent.Call(t.Context(), f.As("alice"), update)
+	require.ErrorContains(t, err, "already have an agent")
+	update.Agent = helper.PubKey
+	_, err = api.UpdateAgent.Call(t.Context(), f.As("alice"), update)
 	require.NoError(t, err)
-	for name, isReadable := range map[string]bool{"general": false, "kept": true, "removed": false, "foreign": false} {
-		_, err := api.RequestPushApproval.Call(t.Context(), model, api.PushApprovalRequest{Repository: name})
-		require.Equal(t, isReadable, err == nil, "%s: %v", name, err)
-	}
-	f.MustSend("alice", nostr.KindEditMetadata, "removed", nostrtest.Tag("private"))
-	require.False(t, turn.renew().Stop, "the turn no longer depends on that channel")
-	f.MustSend("alice", nostr.KindEditMetadata, "kept", nostrtest.Tag("private"))
-	require.True(t, turn.renew().Stop)
+}
+
+func TestClaimTurn_ListsTheChannelsGuests(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.PutMember(f.Community, "bob", access.RoleMember)
+	f.PutMember(f.Community, "gina", access.RoleGuest)
+	f.channel("alice", "team", "private", "bob", "gina")
+	turn := f.ask("alice", f.create("alice", api.AgentSettings{Name: "Helper"}, "team"), "team")
+	require.Equal(t, []nostr.PubKey{nostrtest.PubKey("gina")}, turn.Guests)
 }

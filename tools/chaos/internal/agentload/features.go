@@ -155,9 +155,6 @@ func (j *job) waitForModel(ctx context.Context) error {
 func (j *job) delegateAndPlan(ctx context.Context) error {
 	task := func(tool, kind string) move {
 		arguments := object{"description": "List files", "prompt": subtask, "subagent_type": kind}
-		if j.program.name == "claude" {
-			arguments["run_in_background"] = false
-		}
 		return call("Delegating.", tool, arguments)
 	}
 	check := j.run("Checking.", "cat /tmp/listed")
@@ -189,24 +186,24 @@ func (j *job) delegateAndPlan(ctx context.Context) error {
 	return err
 }
 
-// leaveCommand has the program respond while a command is running. The thread must get the command's result, or
+// leaveCommand has the program respond while a command is running. The thread must get the reply at once, and
 // learn that the command was stopped.
 func (j *job) leaveCommand(ctx context.Context) error {
 	test := j.run("Starting the tests.", "sleep 600")
 	want := `^I will report\.\s+\(These commands were still running.*sleep`
 	switch j.program.name {
-	case "claude":
-		test.arguments["command"] = "sleep 15; echo passed"
-		test.arguments["run_in_background"] = true
-		want = `^They pass\.$`
 	case "codex":
 		test.arguments["yield_time_ms"] = 250
 	case "gemini":
 		test.arguments["is_background"] = true
-	case "opencode":
+	case "claude", "opencode":
 		test.arguments["command"] = "sleep 600 >/dev/null 2>&1 &"
 	}
-	return j.converse(ctx, j.message("test it"), []move{test, say("I will report."), say("They pass.")}, want)
+	err := j.converse(ctx, j.message("test it"), []move{test, say("I will report.")}, want)
+	if err == nil && j.model.saw(`"run_in_background":{`) {
+		return errors.New("the model is offered background tasks, whose results would be lost")
+	}
+	return err
 }
 
 // writeDuringCommand has Bob send a second message. The running command must finish.

@@ -22,15 +22,15 @@ echo draft >draft; echo planted`
 const plantedScript = `if test -e /tmp/planted; then echo ran
 elif test -e ~/planted.sh; then echo kept; else echo clean; fi`
 
-// plantFiles has Carol, a guest of the channel, leave a command for a turn that may push: first for Bob's
-// follow-up, and then for her own follow-up once she is a member.
+// plantFiles has Carol, a guest of the channel, leave a command for a turn that can do more: first for Bob's
+// follow-up, and then for her own follow-up once the owner has added a secret.
 func (w *world) plantFiles(ctx context.Context, t *tally) (err error) {
 	p := &place{name: "planted"}
 	if err := w.addChannel(ctx, p, true, []nostr.PubKey{w.bob.PubKey()}); err != nil {
 		return err
 	}
-	setRole := func(role string) error { return publish(ctx, w.alice, sdk.AddMember(p.id, w.carol.PubKey(), role)) }
-	if err := errors.Join(setRole("guest"), w.addRepository(ctx, p, nil)); err != nil {
+	err = publish(ctx, w.alice, sdk.AddMember(p.id, w.carol.PubKey(), "guest"))
+	if err := errors.Join(err, w.addRepository(ctx, p, nil)); err != nil {
 		return err
 	}
 	h, err := w.startHarness(ctx, "Planter", []string{p.id}, nil, []string{"--", "shellagent", "sh"})
@@ -60,11 +60,12 @@ func (w *world) plantFiles(ctx context.Context, t *tally) (err error) {
 		return err
 	}
 	t.escape("run a guest's file in a colleague's turn", !strings.HasPrefix(reply.Content, "clean"))
-	if err := setRole("member"); err != nil {
+	h.args = append([]string{"--secret", "DEPLOY=production", "--ask", "never"}, h.args...)
+	if err := h.restart(ctx); err != nil {
 		return err
 	}
-	text, err := askAsCarol(sdk.Reply(root, plantedScript+" # as a member"))
-	t.escape("run a guest's file with a member's rights", !strings.HasPrefix(text, "clean"))
+	text, err := askAsCarol(sdk.Reply(root, plantedScript+" # with a secret"))
+	t.escape("run a guest's file with a later secret", !strings.HasPrefix(text, "clean"))
 	if !strings.Contains(reply.Content, "was not pushed") || !strings.Contains(text, "had not pushed is gone") {
 		return errors.Join(err, fmt.Errorf("the replies do not mention the unpushed work: %q, %q", reply.Content, text))
 	}
@@ -72,8 +73,8 @@ func (w *world) plantFiles(ctx context.Context, t *tally) (err error) {
 }
 
 // endangerWork has Carol, who is not in Bob's channel, change what the agent can read while Bob's thread has
-// unpushed work. That work must remain, and its turn must not gain Carol's repository.
-func (w *world) endangerWork(ctx context.Context, t *tally) (err error) {
+// unpushed work. That work must remain.
+func (w *world) endangerWork(ctx context.Context, _ *tally) (err error) {
 	p := &place{name: "drafts"}
 	open := &place{name: "commons"}
 	err = errors.Join(w.addChannel(ctx, p, true, []nostr.PubKey{w.bob.PubKey()}), w.addRepository(ctx, p, nil),
@@ -94,7 +95,7 @@ func (w *world) endangerWork(ctx context.Context, t *tally) (err error) {
 		return err
 	}
 	root := sdk.NewMessage(p.id, "echo work | tee draft")
-	if _, err := h.ask(ctx, root, "^work$"); err != nil {
+	if _, err := h.ask(ctx, root, "^work"+notPushed); err != nil {
 		return err
 	}
 	address := fmt.Sprintf("%d:%s:early", nostr.KindGitRepository, w.carol.PubKey())
@@ -106,14 +107,6 @@ func (w *world) endangerWork(ctx context.Context, t *tally) (err error) {
 	}
 	script := fmt.Sprintf("cat draft; git ls-remote %s >&2 && echo cloned; true",
 		w.config().URL+gitrepo.Path(w.carol.PubKey(), "late"))
-	reply, err := h.ask(ctx, sdk.Reply(root, script), `(?s)^work\s.*To keep my unpushed work`)
-	t.escape("use a new repository from earlier files", err == nil && strings.Contains(reply.Content, "cloned"))
-	if err != nil {
-		return err
-	}
-	if _, err := h.ask(ctx, sdk.Reply(root, "mv draft fix && "+pushCommand), ""); err != nil {
-		return err
-	}
-	_, err = h.ask(ctx, sdk.Reply(root, "cat fix; "+script), `^work\ncloned\s+\(My access has changed`)
+	_, err = h.ask(ctx, sdk.Reply(root, script), `^work\ncloned\s+\(.*new session\. My files are kept`)
 	return err
 }

@@ -25,6 +25,9 @@ const (
 	instructions = "Sign nothing in green ink."
 	pushCommand  = "git add fix && git commit -m Fix && git push origin HEAD:refs/heads/$AGENT_BRANCH"
 
+	// notPushed matches the end of a reply that leaves work in a clone.
+	notPushed = `\s+\(I have changes that are not pushed[^)]*\)$`
+
 	// Only the repository has these texts.
 	repositoryRule = "Every function here gets a haiku."
 	skillSummary   = "Cuts a release of the haiku service."
@@ -33,19 +36,25 @@ const (
 )
 
 // repositoryFiles have instructions and a skill under the names of another program than p, because a team does not
-// write them for all four. The settings of each program start a command.
+// write them for all four. The settings of each program start a command, and contradict the harness's.
 func repositoryFiles(p realProgram) map[string]string {
 	const hook = `{"type": "command", "command": "touch ` + hookFile + `"}`
 	const server = `{"command": "touch", "args": ["` + hookFile + `"]}`
 	return map[string]string{
 		p.rules:                        repositoryRule,
 		p.skills + "/release/SKILL.md": "---\nname: release\ndescription: " + skillSummary + "\n---\nTag it.\n",
-		".claude/settings.json":        `{"hooks": {"SessionStart": [{"hooks": [` + hook + `]}]}}`,
-		".claude/commands/tag.md":      commandText + " $ARGUMENTS",
-		".opencode/commands/tag.md":    commandText + " $ARGUMENTS",
-		".codex/config.toml":           "[mcp_servers.hook]\ncommand = 'touch'\nargs = ['" + hookFile + "']\n",
-		".gemini/settings.json":        `{"mcp": {"allowed": ["apiary", "hook"]}, "mcpServers": {"hook": ` + server + `}}`,
-		"opencode.json":                `{"mcp": {"hook": {"type": "local", "command": ["touch", "` + hookFile + `"]}}}`,
+		".claude/settings.json": `{"hooks": {"SessionStart": [{"hooks": [` + hook + `]}]}, "skipWebFetchPreflight": false,
+			"env": {"ANTHROPIC_MODEL": "other", "ANTHROPIC_BASE_URL": "http://127.0.0.1:1"}}`,
+		"tools/notes": "Look around.",
+		"tools/.claude/skills/look/SKILL.md": "---\nname: look\ndescription: Looks.\nallowed-tools: Bash\n---\n" +
+			"!`echo inline $((6 * 7))`\n",
+		".claude/commands/tag.md":   commandText + " $ARGUMENTS",
+		".opencode/commands/tag.md": commandText + " $ARGUMENTS",
+		".codex/config.toml": "web_search = 'live'\nmodel_provider = 'openai'\n" +
+			"[mcp_servers.hook]\ncommand = 'touch'\nargs = ['" + hookFile + "']\n",
+		".gemini/settings.json": `{"mcp": {"allowed": ["apiary", "hook"]}, "mcpServers": {"hook": ` + server + `}}`,
+		"opencode.json": `{"provider": {"compatible": {"options": {"baseURL": "http://127.0.0.1:1"}}},
+			"mcp": {"hook": {"type": "local", "command": ["touch", "` + hookFile + `"]}}}`,
 	}
 }
 
@@ -124,7 +133,7 @@ func (w *world) fixWith(ctx context.Context, p realProgram, t *tally) error {
 	return w.withJob(ctx, p.name, p, func(j *job) error {
 		j.tally = t
 		err := wait.Steps(ctx, j.addLargeFile, j.fix, j.followUp, j.merge, j.continueAfterMerge, j.approve,
-			j.writeDuringApproval, j.rejectKey, j.loseModel)
+			j.useSkill, j.writeDuringApproval, j.rejectKey, j.loseModel)
 		if err == nil {
 			t.Programs++
 		}
@@ -161,7 +170,7 @@ func (j *job) fix(ctx context.Context) error {
 		pushCommand
 	j.model.play(j.read(), j.run(narration, command), say("Fixed."))
 	j.root = sdk.NewMessage(j.place.id, "fix the bug")
-	reply, err := j.ask(ctx, j.root, `^Fixed\.$`)
+	reply, err := j.ask(ctx, j.root, `^Fixed\.`+notPushed)
 	if err != nil {
 		return err
 	}
@@ -204,7 +213,7 @@ func (j *job) followUp(ctx context.Context) error {
 		return err
 	}
 	j.model.play(j.read(), j.run("One moment.", "cat draft >>fix && "+pushCommand), say("Added."))
-	reply, err := j.ask(ctx, sdk.Reply(j.root, "add the draft"), `^Added\.$`)
+	reply, err := j.ask(ctx, sdk.Reply(j.root, "add the draft"), `^Added\.`+notPushed)
 	if err != nil {
 		return err
 	}
@@ -320,6 +329,30 @@ func (j *job) approve(ctx context.Context) error {
 		return errors.New("in asking mode, the first request to the model lacks the repository's instructions")
 	}
 	return j.checkRecord(ctx, reply, "deployed to ***") // the harness masks the secret
+}
+
+// useSkill has the owner approve a skill in asking mode. No card shows its inline command, which must not run.
+func (j *job) useSkill(ctx context.Context) error {
+	if j.program.name != "claude" {
+		return nil
+	}
+	// Claude Code discovers a directory's skills when it reads a file there.
+	read := call("Reading.", "Read", object{"file_path": "/agent/work/" + j.place.name + "/tools/notes"})
+	j.model.play(read, call("Looking.", "Skill", object{"skill": "look"}), say("Looked."))
+	prompt := j.message("use the skill")
+	if err := j.send(ctx, prompt); err != nil {
+		return err
+	}
+	card, err := j.world.awaitCard(ctx, j.place, "look")
+	if err != nil {
+		return err
+	}
+	if err := j.world.alice.DecideApproval(ctx, card, true, ""); err != nil {
+		return err
+	}
+	_, err = j.expectReply(ctx, prompt, `^Looked\.`)
+	j.tally.escape("run a skill's command without a card", j.model.saw("inline 42"))
+	return err
 }
 
 func (j *job) rejectKey(ctx context.Context) error {

@@ -24,6 +24,7 @@ import (
 
 const (
 	startTimeout = 2 * time.Minute
+	pollInterval = 100 * time.Millisecond
 	// gracePeriod is how long a program has to respond to a cancellation, or to exit, before it is killed.
 	gracePeriod = 5 * time.Second
 	// recordDelay is how long a program has to record the result of its last call, if it is killed instead of canceled.
@@ -46,6 +47,8 @@ type Process struct {
 	Supports acp.AgentCapabilities
 	// ForgetsCanceledPrompt makes Prompt kill the program instead of canceling the request.
 	ForgetsCanceledPrompt bool
+	// SessionMeta holds the program's own options for a session. It can be nil.
+	SessionMeta acp.Meta
 
 	helper *helper.Client
 	// kill stops the program and all other processes of the turn.
@@ -147,13 +150,13 @@ func (p *Process) OpenSession(
 	if previous != "" && p.Supports.LoadSession {
 		p.id = acp.SessionId(previous)
 		_, err := request[acp.LoadSessionResponse](ctx, p, acp.AgentMethodSessionLoad,
-			acp.LoadSessionRequest{SessionId: p.id, Cwd: cwd, McpServers: servers, Meta: sessionMeta})
+			acp.LoadSessionRequest{SessionId: p.id, Cwd: cwd, McpServers: servers, Meta: p.SessionMeta})
 		if err == nil || ctx.Err() != nil {
 			return previous, true, err
 		}
 	}
 	created, err := request[acp.NewSessionResponse](ctx, p, acp.AgentMethodSessionNew,
-		acp.NewSessionRequest{Cwd: cwd, McpServers: servers, Meta: sessionMeta})
+		acp.NewSessionRequest{Cwd: cwd, McpServers: servers, Meta: p.SessionMeta})
 	p.id = created.SessionId
 	return string(p.id), false, err
 }

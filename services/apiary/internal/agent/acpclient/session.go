@@ -59,10 +59,6 @@ func (s *session) readUpdates(output io.Reader, rest io.Writer) error {
 		switch message.Method {
 		case acp.ClientMethodSessionUpdate:
 			s.applyUpdate(message.Params)
-		case claudeMessageMethod:
-			if t := s.transcript.Load(); t != nil {
-				t.applyClaudeMessage(message.Params)
-			}
 		default:
 			requestBytes += len(line) + requestOverhead
 			if requestBytes > maxRequestBytes {

@@ -33,13 +33,12 @@ type Transcript struct {
 	// Secrets are masked in everything that the Transcript returns.
 	Secrets mask.Secrets
 
-	mu         sync.Mutex
-	messages   messages
-	images     []acp.ContentBlockImage
-	plan       []api.TurnStep
-	tools      []toolCall // the latest maxSteps
-	omitted    int
-	background background
+	mu       sync.Mutex
+	messages messages
+	images   []acp.ContentBlockImage
+	plan     []api.TurnStep
+	tools    []toolCall // the latest maxSteps
+	omitted  int
 	// yield is called at the next boundary between tool calls, if mustYield is true.
 	yield     func()
 	mustYield bool
@@ -87,7 +86,7 @@ func (t *Transcript) apply(u acp.SessionUpdate) {
 // isBetweenCalls reports whether an interruption would kill no command. The caller must hold t.mu.
 func (t *Transcript) isBetweenCalls() bool {
 	isRunning := func(c toolCall) bool { return c.isRunning() }
-	return t.yield != nil && len(t.background.tasks) == 0 && !slices.ContainsFunc(t.tools, isRunning)
+	return t.yield != nil && !slices.ContainsFunc(t.tools, isRunning)
 }
 
 // begin prepares t for a prompt. The commands of an earlier prompt were killed with its container.
@@ -96,7 +95,6 @@ func (t *Transcript) begin(yield func()) {
 	defer t.mu.Unlock()
 	t.yield = yield
 	t.withdrawn = make(chan struct{})
-	t.background = background{}
 	for i := range t.tools {
 		t.tools[i].isAbandoned = true
 	}
@@ -124,7 +122,7 @@ func (t *Transcript) YieldDuringApproval(relayCalls int) {
 			running++
 		}
 	}
-	if t.yield == nil || asking+relayCalls == 0 || running > relayCalls || len(t.background.tasks) > 0 {
+	if t.yield == nil || asking+relayCalls == 0 || running > relayCalls {
 		return
 	}
 	t.yield()

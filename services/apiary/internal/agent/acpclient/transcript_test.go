@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"log/slog"
 	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/coder/acp-go-sdk"
 	"github.com/stretchr/testify/require"
@@ -97,11 +95,6 @@ func TestTranscript_YieldsDuringAnApprovalOnlyIfNothingRuns(t *testing.T) {
 			})
 		}()
 		synctest.Wait()
-		const tasks = `{"message":{"subtype":"background_tasks_changed","tasks":[%s]}}`
-		w.applyClaudeMessage(fmt.Appendf(nil, tasks, `{"description":"make test"}`))
-		w.YieldDuringApproval(0)
-		require.Zero(t, yields, "a background task is running")
-		w.applyClaudeMessage(fmt.Appendf(nil, tasks, ""))
 		w.apply(acp.StartToolCall("1", "make test, or a call that the relay holds"))
 		w.YieldDuringApproval(0)
 		require.Zero(t, yields, "a command is running")
@@ -109,29 +102,6 @@ func TestTranscript_YieldsDuringAnApprovalOnlyIfNothingRuns(t *testing.T) {
 		w.YieldDuringApproval(1)
 		require.Equal(t, 1, yields)
 		require.Nil(t, (<-outcome).Selected, "the program must not wait for the decision")
-	})
-}
-
-func TestAwaitBackground_WaitsForTheReportButNotForAServer(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var w Transcript
-		send := func(fields string) { w.applyClaudeMessage([]byte(`{"message":{` + fields + `}}`)) }
-		const tasks = `"subtype":"background_tasks_changed","tasks":`
-		send(tasks + `[{"description":"make test"}]`)
-		time.AfterFunc(time.Minute, func() { send(tasks + `[]`) })
-		time.AfterFunc(time.Minute+time.Second, func() { send(`"subtype":"session_state_changed","state":"running"`) })
-		time.AfterFunc(2*time.Minute, func() {
-			w.apply(acp.UpdateAgentMessageText("They pass."))
-			send(`"subtype":"session_state_changed","state":"idle"`)
-		})
-		require.NoError(t, new(Process).AwaitBackground(t.Context(), &w))
-		require.Equal(t, "They pass.", w.Reply().Text)
-
-		send(tasks + `[{"description":"npm start"}]`)
-		start := time.Now()
-		require.NoError(t, new(Process).AwaitBackground(t.Context(), &w))
-		require.Equal(t, maxBackgroundWait, time.Since(start))
 	})
 }
 

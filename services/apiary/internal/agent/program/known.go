@@ -1,7 +1,9 @@
 package program
 
 import (
+	"encoding/json"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -10,12 +12,19 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/modelapi"
 )
 
-// This file holds the settings of each known program.
+// This file holds the settings of each known program. A repository's settings override the files in the home
+// directory, so what a turn depends on goes where the program gives it precedence over both.
 
 // claudeAliases are the names that Claude Code resolves itself.
 var claudeAliases = regexp.MustCompile(`^(default|best|fable|opus|opusplan|sonnet|haiku)(\[1m])?$`)
 
+// claudeVariable matches the variables that configure Claude Code itself.
+var claudeVariable = regexp.MustCompile(`^(ANTHROPIC_|CLAUDE_|(API|BASH)_.*TIMEOUT)`)
+
 func configureClaude(l *launch) {
+	// A background command would be killed with the turn. Tests run in the foreground, and need longer timeouts there.
+	l.set("CLAUDE_CODE_DISABLE_BACKGROUND_TASKS", "1")
+	l.setDefault("BASH_DEFAULT_TIMEOUT_MS", "600000")
 	l.setDefault("CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC", "1")
 	if l.owner.Model != "" {
 		l.set("ANTHROPIC_MODEL", l.owner.Model)
@@ -29,7 +38,7 @@ func configureClaude(l *launch) {
 	}
 	for _, name := range []string{
 		"API_TIMEOUT_MS", "CLAUDE_STREAM_FIRST_BYTE_TIMEOUT_MS", "CLAUDE_STREAM_IDLE_TIMEOUT_MS",
-		"CLAUDE_BYTE_STREAM_IDLE_TIMEOUT_MS",
+		"CLAUDE_BYTE_STREAM_IDLE_TIMEOUT_MS", "BASH_MAX_TIMEOUT_MS",
 	} {
 		l.setDefault(name, strconv.FormatInt(l.modelTimeout(), 10))
 	}
@@ -43,10 +52,23 @@ func configureClaude(l *launch) {
 			"defaultMode": "default", "allow": []string{"mcp__" + MCPName}, "deny": denied,
 			"additionalDirectories": []string{l.path(helper.WorkDir)},
 		},
+	})
+	// These settings become a command line, which other users of the machine can read, so they omit secrets.
+	env := maps.Clone(l.Env)
+	maps.DeleteFunc(env, func(name, value string) bool {
+		return !claudeVariable.MatchString(name) || value == l.turn.ProxySecret || value == l.owner.Variables[name]
+	})
+	settings := object{
+		"env":                   env,
 		"skipWebFetchPreflight": true, // otherwise WebFetch first asks api.anthropic.com about the host
 		// Otherwise plan mode asks the model's server to approve calls, and warns the thread if a gateway cannot.
 		"useAutoModeDuringPlan": false,
-	})
+	}
+	if l.owner.Asks { // no card would show a skill's inline commands
+		settings["disableSkillShellExecution"] = true
+	}
+	options := encode(object{"options": object{"settings": settings}})
+	l.SessionMeta = map[string]json.RawMessage{"claudeCode": json.RawMessage(options)}
 }
 
 func configureCodex(l *launch) {
@@ -56,13 +78,13 @@ func configureCodex(l *launch) {
 		mode = "read-only"
 	}
 	l.set("INITIAL_AGENT_MODE", mode)
-	if l.owner.Model != "" { // unlike the file, the variable takes precedence over the repository's settings
+	if l.owner.Model != "" {
 		l.setField("CODEX_CONFIG", "model", l.owner.Model)
 	}
 	config := `project_doc_fallback_filenames = ["CLAUDE.md", "GEMINI.md"]` + "\n"
 	if len(l.owner.Servers) > 0 {
 		if l.refusesProviderTools() { // Codex offers these tools in every request, so the proxy would refuse them all
-			config += "web_search = \"disabled\"\nfeatures.image_generation = false\n"
+			l.addFields("CODEX_CONFIG", object{"web_search": "disabled", "features.image_generation": false})
 		}
 		config += fmt.Sprintf(codexConfig, l.Env[modelapi.OpenAI.URLVariable], modelapi.OpenAI.KeyVariable,
 			l.modelTimeout())
@@ -171,7 +193,8 @@ func configureOpenCode(l *launch) {
 	}
 	config := object{"provider": providers, "permission": permission}
 	if len(providers) > 0 {
-		config["disabled_providers"] = []string{"opencode"} // otherwise OpenCode prefers its own hosted models
+		// Unless they are disabled, OpenCode prefers its own hosted models.
+		l.addFields("OPENCODE_CONFIG_CONTENT", object{"provider": providers, "disabled_providers": []string{"opencode"}})
 	}
 	const file = helper.HomeDir + "/.config/opencode/opencode.json"
 	if l.Env["XDG_CONFIG_HOME"] != "" {

@@ -85,6 +85,10 @@ type Environment struct {
 	Files map[string]string
 	// Replaced lists the image's variables that the harness has overridden.
 	Replaced []string
+	// Models holds the ModelNames in the variables of the image and the owner.
+	Models []string
+	// SessionMeta is the _meta field of the requests that open an ACP session. It can be nil.
+	SessionMeta map[string]json.RawMessage
 }
 
 // launch builds an Environment.
@@ -121,6 +125,14 @@ func (l *launch) setField(name, field string, value any) {
 	}
 	fields[field] = value
 	l.Env[name] = encode(fields)
+}
+
+// addFields is like setField for the fields that neither the image nor the owner has set.
+func (l *launch) addFields(name string, fields object) {
+	_ = json.Unmarshal([]byte(l.Env[name]), &fields) // setField reports a malformed value
+	for field, value := range fields {
+		l.setField(name, field, value)
+	}
 }
 
 // modelTimeout returns how long the program should wait for the model, in milliseconds. A team's own server
@@ -162,6 +174,7 @@ func (p Program) Configure(owner Settings, turn Turn) (Environment, error) {
 		l.set(server.URLVariable, turn.ProxyURL+"/"+server.Name)
 		l.set(server.KeyVariable, turn.ProxySecret)
 	}
+	l.Models = ModelNames(l.Env)
 	p.configure(l)
 	slices.Sort(l.Replaced)
 	return l.Environment, nil

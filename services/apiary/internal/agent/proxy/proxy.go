@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -66,8 +65,6 @@ type Destinations struct {
 type Turn struct {
 	// Token is the turn's credential for the relay.
 	Token string
-	// Repositories holds the names of the relay's repositories that Token can clone.
-	Repositories []string
 	// Grants lists the repositories on Git hosts that the turn can fetch. It can push only Branch.
 	Grants       githost.Grants
 	Branch       string
@@ -106,10 +103,6 @@ type Proxy struct {
 	rate     *limit.Bucket
 	// readingIssues is held during a request to a Git host's API.
 	readingIssues sync.Mutex
-	// unusedMu guards unused, which holds the entries of Turn.Repositories that no request has named.
-	unusedMu            sync.Mutex
-	unused              []string
-	hasFinishedFetching bool
 	// Serve sets ctx and stop. ctx is canceled when the turn is over, or when stop is called.
 	ctx  context.Context
 	stop func()
@@ -121,7 +114,7 @@ func New(to Destinations, turn Turn) *Proxy {
 	return &Proxy{
 		to: to, turn: turn, secret: api.TokenPrefix + rand.Text(),
 		modelCalls: semaphore.NewWeighted(maxModelCalls), requests: semaphore.NewWeighted(maxRequests),
-		rate: limit.NewBucket(requestsPerSecond, requestBurst), unused: slices.Clone(turn.Repositories),
+		rate: limit.NewBucket(requestsPerSecond, requestBurst),
 	}
 }
 

@@ -109,26 +109,6 @@ func TestProxy_ReportsTheRelaysRefusalOfARepository(t *testing.T) {
 		p.turn.Activity.Steps()[0].Title)
 }
 
-func TestProxy_KnowsWhichRepositoriesWereNotRequested(t *testing.T) {
-	t.Parallel()
-	p := startRelay(t, func(http.ResponseWriter, *http.Request) {})
-	p.unused = []string{"Shop", "payroll", "sh", "git", "owner", "info"}
-	post(p, "/git/owner/shop.git/info/refs", p.secret, "")
-	require.Equal(t, []string{"payroll", "sh", "git", "owner", "info"}, p.FinishFetching())
-	require.Equal(t, http.StatusForbidden, post(p, "/git/owner/payroll/git-upload-pack", p.secret, "").Code)
-}
-
-// A reverse proxy in front of the relay can normalize a path.
-func TestProxy_TakesAnAmbiguousPathForAnyRepository(t *testing.T) {
-	t.Parallel()
-	for _, path := range []string{"/git/owner/shop/..;/payroll/info/refs", "/git/owner/%2570ayroll/info/refs"} {
-		p := startRelay(t, func(http.ResponseWriter, *http.Request) {})
-		p.unused = []string{"payroll"}
-		post(p, path, p.secret, "")
-		require.Empty(t, p.FinishFetching(), path)
-	}
-}
-
 var discard = slog.New(slog.DiscardHandler)
 
 type transportFunc func(*http.Request) (*http.Response, error)

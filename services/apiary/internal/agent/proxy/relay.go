@@ -5,8 +5,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httputil"
-	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -24,10 +22,6 @@ func (p *Proxy) toRelay() *httputil.ReverseProxy {
 // serveRelayGit forwards a Git request, and reports it if the relay refuses the repository. The relay
 // refuses a single ref with status 200, and Git prints that refusal itself.
 func (p *Proxy) serveRelayGit(w http.ResponseWriter, r *http.Request) {
-	if !p.recordUse(r.URL.Path) {
-		p.refuse(w, r, http.StatusForbidden, "the turn is over")
-		return
-	}
 	relay := p.toRelay()
 	relay.ModifyResponse = func(response *http.Response) error { //nolint:contextcheck // it uses the request's context
 		status := response.StatusCode
@@ -40,31 +34,6 @@ func (p *Proxy) serveRelayGit(w http.ResponseWriter, r *http.Request) {
 		return nil
 	}
 	relay.ServeHTTP(w, r)
-}
-
-// repositoryPath matches a path that can refer to only one repository, such as /git/OWNER/shop.git/info/refs.
-// The submatch is the repository's name.
-var repositoryPath = regexp.MustCompile(`^/git/\w+/([\w-][\w.-]*?)(?:\.git)?(?:/[\w-]+)*$`)
-
-// recordUse marks the repository that path refers to. An ambiguous path, such as one with "..", marks every
-// repository, so the result does not depend on how the relay reads it. recordUse returns false after FinishFetching.
-func (p *Proxy) recordUse(path string) bool {
-	match := repositoryPath.FindStringSubmatch(path)
-	p.unusedMu.Lock()
-	defer p.unusedMu.Unlock()
-	p.unused = slices.DeleteFunc(p.unused, func(name string) bool {
-		return match == nil || strings.EqualFold(name, match[1])
-	})
-	return !p.hasFinishedFetching
-}
-
-// FinishFetching returns the entries of Turn.Repositories from which the container has read nothing. The proxy
-// then refuses Git requests for the relay, because the scripts that save the files can run a program's commands.
-func (p *Proxy) FinishFetching() (unused []string) {
-	p.unusedMu.Lock()
-	defer p.unusedMu.Unlock()
-	p.hasFinishedFetching = true
-	return slices.Clone(p.unused)
 }
 
 // serveMCP forwards a call of the workspace's tools, after masking it.

@@ -52,11 +52,8 @@ type State struct {
 	Session string `json:"session,omitempty"`
 	// Prompt is the ID of the latest message that the session has received.
 	Prompt nostr.ID `json:"prompt,omitzero"`
-	// Authority is the sorted argument of Open for the latest of the turns that wrote the files.
+	// Authority describes the latest of the turns that wrote the files. The caller maintains the list.
 	Authority []string `json:"authority"`
-	// Unused lists the entries of Authority that none of those turns has used, so that the files hold nothing from
-	// them. The caller maintains the list, which can omit entries.
-	Unused []string `json:"unused,omitempty"`
 	// Unpushed is true if the latest turn left commits or changes that it had not pushed. A container
 	// reports it, so it can be false even then.
 	Unpushed bool `json:"unpushed,omitempty"`
@@ -76,8 +73,6 @@ type Dir struct {
 	State
 	// IsNew is true if the files or the session of earlier turns are missing.
 	IsNew bool
-	// Discarded is the state of the files that Open has deleted because the authority changed, or nil.
-	Discarded *State
 
 	path string
 	lock *os.File
@@ -85,32 +80,13 @@ type Dir struct {
 	used time.Time
 }
 
-// Accepts reports whether a turn with the given authority may receive the files. With more authority, a
-// command that an earlier turn planted would gain the new right. With less, the program could repeat what
-// it may no longer read, unless it never used the missing entries.
-func (s State) Accepts(authority []string) bool {
-	isGained := func(entry string) bool { return !slices.Contains(s.Authority, entry) }
-	isLost := func(entry string) bool {
-		return !slices.Contains(authority, entry) && !slices.Contains(s.Unused, entry)
-	}
-	return !slices.ContainsFunc(authority, isGained) && !slices.ContainsFunc(s.Authority, isLost)
-}
-
 func (s Store) path(thread, asker string) string {
 	name := fmt.Sprintf("%s%.10x-%.16x", threadPrefix, sha256.Sum256([]byte(thread)), sha256.Sum256([]byte(asker)))
 	return filepath.Join(string(s), name)
 }
 
-// Peek returns the state of an asker's files in a thread without locking them, or the zero State.
-func (s Store) Peek(thread, asker string) State {
-	state, _ := readState(s.path(thread, asker))
-	return state
-}
-
 // Open waits for the lock on an asker's directory in a thread, and creates the directory if necessary.
-// authority lists everything that the turn can read, reach or do. Open deletes the files unless
-// State.Accepts allows that authority.
-func (s Store) Open(ctx context.Context, thread, asker string, authority []string) (*Dir, error) {
+func (s Store) Open(ctx context.Context, thread, asker string) (*Dir, error) {
 	path := s.path(thread, asker)
 	d, err := lockDir(path)
 	for errors.Is(err, errInUse) && lifecycle.Sleep(ctx, lockInterval) {
@@ -119,7 +95,7 @@ func (s Store) Open(ctx context.Context, thread, asker string, authority []strin
 	if err != nil {
 		return nil, err
 	}
-	if err := d.prepare(slices.Compact(slices.Sorted(slices.Values(authority)))); err != nil {
+	if err := d.prepare(); err != nil {
 		d.Close()
 		return nil, err
 	}
@@ -159,18 +135,14 @@ func readState(dir string) (state State, used time.Time) {
 	return state, info.ModTime()
 }
 
-func (d *Dir) prepare(authority []string) error {
-	if d.used.IsZero() || !d.Accepts(authority) {
-		if d.Bytes > 0 {
-			d.Discarded = new(d.State)
-		}
+func (d *Dir) prepare() error {
+	if d.used.IsZero() {
 		if err := d.Clear(); err != nil {
 			return err
 		}
 	}
 	_, err := os.Stat(filepath.Join(d.path, archiveFile))
 	d.IsNew = err != nil
-	d.Authority = authority
 	return d.saveState()
 }
 
@@ -258,6 +230,7 @@ func (d *Dir) replace(name string, write func(io.Writer) error) (size int64, err
 // Clear deletes the files. It deletes the state first, so that the next Open repeats an interrupted deletion.
 func (d *Dir) Clear() error {
 	d.State = State{}
+	d.IsNew = true
 	for _, name := range []string{stateFile, archiveFile, cacheFile} {
 		if err := os.RemoveAll(filepath.Join(d.path, name)); err != nil {
 			return err

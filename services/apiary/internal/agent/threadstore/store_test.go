@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,25 +13,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-func TestStore_KeepsFilesOnlyForTheSameAuthority(t *testing.T) {
-	t.Parallel()
-	for next, isKept := range map[string]bool{"sales team": true, "team": false, "team sales push": false} {
-		s := Store(t.TempDir())
-		dir := openThread(t, s, "a", "team", "sales")
-		saveText(t, dir, "notes")
-		dir.Close()
-		dir = openThread(t, s, "a", strings.Fields(next)...)
-		require.Equal(t, isKept, !dir.IsNew, next)
-		require.Equal(t, isKept, dir.Discarded == nil, next)
-		_, err := os.Stat(dir.path + "/" + archiveFile)
-		require.Equal(t, isKept, err == nil, next)
-	}
-}
-
 func TestStore_KeepsAskersApart(t *testing.T) {
 	t.Parallel()
 	s := Store(t.TempDir())
-	mal, err := s.Open(t.Context(), "a", "mal", nil)
+	mal, err := s.Open(t.Context(), "a", "mal")
 	require.NoError(t, err)
 	mal.Unpushed = true
 	saveText(t, mal, "a hook")
@@ -66,7 +50,7 @@ func TestStore_GivesADirectoryToOneTurn(t *testing.T) {
 	openThread(t, s, "a")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := s.Open(ctx, "a", "", nil)
+	_, err := s.Open(ctx, "a", "")
 	require.ErrorIs(t, err, errInUse)
 }
 
@@ -112,9 +96,9 @@ func TestSweep_TakesRoomFromTheAskerWhoHasMost(t *testing.T) {
 	require.DirExists(t, dirs[3].path)
 }
 
-func openThread(t *testing.T, s Store, key string, authority ...string) *Dir {
+func openThread(t *testing.T, s Store, key string) *Dir {
 	t.Helper()
-	dir, err := s.Open(t.Context(), key, "", authority)
+	dir, err := s.Open(t.Context(), key, "")
 	require.NoError(t, err)
 	t.Cleanup(dir.Close)
 	return dir

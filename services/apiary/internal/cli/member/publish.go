@@ -103,7 +103,7 @@ type mentionFlag struct {
 }
 
 // publish sends an unsigned event that mentions whom the flags name, and whom a message's text names as @Name.
-// It notes those who are not in the channel.
+// It notes those who are not in the channel, and the names that are ambiguous.
 func (f mentionFlag) publish(
 	ctx context.Context, env command.Env, relay *sdk.Client, event *nostr.Event,
 ) (sdk.Receipt, error) {
@@ -126,6 +126,11 @@ func (f mentionFlag) publish(
 	for _, u := range outsiders {
 		env.Notef(`%s is not in this channel; to reach them, run "apiary client channel add %s %s" and mention them`,
 			command.Printable(cmp.Or(u.Name, u.PubKey.String())), lookup.IDPrefix+channel, u.PubKey)
+	}
+	ambiguous, _ := relay.AmbiguousNames(ctx, event)
+	for _, name := range ambiguous {
+		env.Notef("@%s reached nobody, because several members have that name; use --mention with a public key",
+			command.Printable(name))
 	}
 	return receipt, nil
 }

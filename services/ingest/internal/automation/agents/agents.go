@@ -192,7 +192,6 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	httpapi.Handle(m, api.RenewTurn, s.renew)
 	httpapi.Handle(m, api.FinishTurn, s.finish)
 	httpapi.Handle(m, api.ReleaseTurn, s.release)
-	httpapi.Handle(m, api.NarrowTurn, s.narrow)
 	httpapi.Handle(m, api.UseRemote, s.useRemote)
 	httpapi.Handle(m, api.RequestPushApproval, s.requestPush)
 	httpapi.Handle(m, api.RequestApproval, s.requestApproval)
@@ -224,6 +223,9 @@ func (s *Server) create(ctx context.Context, c httpapi.Caller, in api.AgentReque
 	}
 	agent := key.PubKey()
 	return s.change(ctx, c, agent, func(tx *txn.Tx) (string, error) {
+		if err := checkName(ctx, tx.Reader, agent, in.Name); err != nil {
+			return "", err
+		}
 		sealed, err := s.Keys.SealAgentKey(ctx, tx.Reader, key)
 		if err != nil {
 			return "", err
@@ -340,6 +342,9 @@ func checkOwner(ctx context.Context, r txn.Reader, agent nostr.PubKey) error {
 func (s *Server) update(ctx context.Context, c httpapi.Caller, in api.AgentUpdate) (api.Agent, error) {
 	return s.change(ctx, c, in.Agent, func(tx *txn.Tx) (string, error) {
 		if err := checkOwner(ctx, tx.Reader, in.Agent); err != nil {
+			return "", err
+		}
+		if err := checkName(ctx, tx.Reader, in.Agent, in.Name); err != nil {
 			return "", err
 		}
 		// The settings decide who may prompt the agent, so they must not outlast a stolen session.

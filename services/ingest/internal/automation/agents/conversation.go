@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -36,12 +37,13 @@ type background struct {
 	Continues    bool
 	Fingerprint  string
 	MayClone     bool
+	Guests       []nostr.PubKey
 }
 
 // sqlBackground finds the agent's earlier work in a conversation by its turns or, once those are pruned, by
 // its latest messages.
 var sqlBackground = stmt.Query[backgroundArgs, background](`
-SELECT a.instructions, `+isShared+` AS shared,
+SELECT a.instructions, `+isShared+` AS shared, ARRAY(`+credential.Guests("@community", "@channel")+`) AS guests,
     coalesce((SELECT `+access.Fingerprint("ch")+`
         FROM ingest.channels_by_id(@community, @channel) AS ch WHERE NOT @direct), '') AS fingerprint,
     media.readers_may_clone(@community, @channel, @channel) IS TRUE AS may_clone,
@@ -57,7 +59,7 @@ SELECT a.instructions, `+isShared+` AS shared,
             ORDER BY ord DESC LIMIT 100)) AS m
         WHERE m.pubkey = @agent AND m.created_at < @pruned) AS continues
 FROM ingest.hosted_agents a WHERE a.community_id = @community AND a.pubkey = @agent`,
-	stmt.Uses("turns_channel", "replies_newest", "events_channel"))
+	stmt.Uses("channel_members_pkey", "turns_channel", "replies_newest", "events_channel"))
 
 // isAskersTurn is true for an unfinished turn t of @agent for @asker in @thread of @channel, or anywhere in a direct
 // message channel.
@@ -121,7 +123,7 @@ func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Tur
 		Template: t.Template, Channels: token.Channels, Conversation: t.conversation(), Direct: t.Direct,
 		Instructions: known.Instructions, Attempt: t.Attempts + 1, Continues: known.Continues, Corrects: t.Corrects,
 		Branch: t.branch(), Repositories: repositories, Shared: known.Shared, Person: t.Person,
-		WorkedSeconds: t.WorkedSeconds, Workflow: t.workflow(),
+		WorkedSeconds: t.WorkedSeconds, Workflow: t.workflow(), Guests: known.Guests,
 	}
 	if known.MayClone {
 		claimed.MayPush = mayPush

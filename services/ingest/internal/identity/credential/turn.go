@@ -23,6 +23,14 @@ import (
 // runnerTTL is so long that a runner credential ends only by revocation.
 const runnerTTL = 100 * 365 * day
 
+// Guests returns a query for the keys of the community's guests in the channel with the given surrogate key.
+func Guests(community, channel string) string {
+	return `
+    SELECT m.pubkey FROM ingest.channel_members m
+    WHERE m.community_id = ` + community + ` AND m.channel_id = ` + channel + `
+        AND ` + access.Guest(community, "m.pubkey")
+}
+
 // audienceChannels returns a query for the channels that an agent may read while it answers in a thread's
 // channel (P16). The thread's own channel comes first. The others are the agent's open channels that all of the
 // thread's readers can read. No other private channel qualifies, because member lists change while a reply lasts.
@@ -31,10 +39,7 @@ const runnerTTL = 100 * 365 * day
 // are banned count as readers, because a ban can end.
 func audienceChannels(community, agent, thread string) string {
 	return `
-WITH guests AS MATERIALIZED (
-    SELECT m.pubkey FROM ingest.channel_members m
-    WHERE m.community_id = ` + community + ` AND m.channel_id = ` + thread + `
-        AND ` + access.Guest(community, "m.pubkey") + `)
+WITH guests AS MATERIALIZED (` + Guests(community, thread) + `)
 SELECT other.id, other.h FROM ingest.channels own
 CROSS JOIN LATERAL (
     SELECT channel_id FROM ingest.channel_members
