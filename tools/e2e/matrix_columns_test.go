@@ -104,6 +104,15 @@ var matrixColumns = []column{
 		agentLacks: allRights,
 	},
 	{name: "banned", short: true, session: true, turn: true, revoke: (*scene).ban, lacks: allRights},
+	{
+		name: "banned member who owns the channel", session: true, turn: true,
+		revoke: func(s *scene) {
+			s.demote()
+			s.command(s.owner, nostr.KindPutUser, s.inChannel(), pTag(s.key("person")), nostrtest.Tag("role", "owner"))
+			s.ban()
+		},
+		lacks: allRights,
+	},
 	{name: "offboarded", session: true, turn: true, revoke: (*scene).offboard, lacks: allRights},
 	{
 		name: "banned from an open community",

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
@@ -120,4 +121,70 @@ func testFindsBannedByName(t *testing.T, l *leaver) {
 	found, err = lookup.User(t.Context(), l.co.as(nostrtest.Key("bob")), "visitor 7")
 	require.NoError(t, err, "a member cannot list the bans, and needs no such list")
 	require.Equal(t, nostrtest.PubKey("visitor 7"), found)
+}
+
+func TestSCIM_DeactivatingEverybodyDestroysNothing(t *testing.T) {
+	t.Parallel()
+	l := newLeaver(t, newOffboardingCluster(t))
+	ctx := t.Context()
+	operator := l.cluster.Operator(t)
+	l.createChannel("team", "private")
+	l.createChannel("project", "private", "bob")
+	keys := map[string]nostr.PubKey{"lea": l.key.PubKey(), "bob": nostrtest.PubKey("bob")}
+	credentials := []*sdk.Client{l.session}
+	switches := []func(bool){l.provision()}
+	for _, name := range []string{"max", "olga"} {
+		person := l.co.session(name, "laptop")
+		keys[name] = person.PubKey()
+		credentials = append(credentials, person.Client, l.co.tokenOf(person))
+		switches = append(switches, l.provisionAs(name))
+		for _, h := range []string{"team", "project"} {
+			l.send(l.signer, sdk.AddMember(h, person.PubKey(), ""))
+			l.send(person.Client, sdk.NewMessage(h, "from "+name))
+		}
+	}
+	for name, role := range map[string]string{"bob": "guest", "olga": "owner"} {
+		in := api.MemberRequest{MemberRef: l.member(), Role: role}
+		in.PubKey = keys[name].String()
+		require.NoError(t, errOf(api.PutCommunityMember.Call(ctx, operator, in)))
+	}
+	members := func(as *sdk.Client, h string) []api.User {
+		page, err := api.ListChannelMembers.Call(ctx, as, api.ChannelMemberQuery{Channel: h})
+		require.NoError(t, err)
+		return page.Users
+	}
+	state := func() []any {
+		l.cluster.Settle(t, l.host)
+		people, err := api.ListMembers.Call(ctx, l.signer, api.UserQuery{})
+		require.NoError(t, err)
+		channels, err := api.ListChannels.Call(ctx, l.signer, api.ChannelQuery{})
+		require.NoError(t, err)
+		messages, err := l.signer.HTTP().Query(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}})
+		require.NoError(t, err)
+		require.Len(t, messages, 4)
+		return []any{people, channels, messages, members(l.signer, "team"), members(l.signer, "project")}
+	}
+	before := state()
+
+	for _, setActive := range switches {
+		setActive(false)
+	}
+	l.execSQL(`UPDATE ingest.deleted_channels SET deleted_at = now() - interval '1 year' WHERE community_id = @community`)
+	require.NoError(t, jobtest.Settle(t))
+	require.Equal(t, []api.User{{PubKey: keys["bob"], Role: "member"}}, members(l.co.as(nostrtest.Key("bob")), "project"))
+	remaining, err := api.ListMembers.Call(ctx, l.alice.api, api.UserQuery{})
+	require.NoError(t, err)
+	require.Len(t, remaining.Users, 2)
+	require.Equal(t, 2, remaining.Total)
+
+	for _, setActive := range switches {
+		setActive(true)
+	}
+	for _, name := range []string{"lea", "max", "olga"} {
+		require.Equal(t, keys[name], l.co.session(name, "after").PubKey())
+	}
+	require.Equal(t, before, state())
+	for _, old := range credentials {
+		require.Error(t, l.co.read(old))
+	}
 }

@@ -3,10 +3,10 @@ package e2e_test
 import (
 	"crypto/rand"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -243,10 +243,13 @@ func (l *leaver) equip() map[string]func() bool {
 }
 
 // provision makes Lea a SCIM user, and returns a function that sets whether that user is active.
-func (l *leaver) provision() (setActive func(bool)) {
+func (l *leaver) provision() (setActive func(bool)) { return l.provisionAs("lea") }
+
+// provisionAs is like provision for the account with the given name.
+func (l *leaver) provisionAs(name string) (setActive func(bool)) {
 	var user struct{ ID string }
 	document := func(active bool) json.RawMessage {
-		return json.RawMessage(scimBody("User", `"userName":"lea","externalId":"lea","active":`+strconv.FormatBool(active)))
+		return json.RawMessage(scimBody("User", fmt.Sprintf(`"userName":%[1]q,"externalId":%[1]q,"active":%t`, name, active)))
 	}
 	require.NoError(l.t, l.co.call(l.co.owner, http.MethodPost, "/scim/v2/Users", document(true), &user))
 	return func(active bool) {

@@ -53,6 +53,7 @@ func TestPersonalData(t *testing.T) {
 		"deletes one's own account":        deletesOwnAccount,
 		"guards the deletion of accounts":  guardsAccountDeletion,
 		"keeps replaced keys from a thief": guardsReplacedKeys,
+		"signs no request to vanish":       signsNoVanishRequest,
 		"bans no throwaway key":            bansNoThrowawayKey,
 		"postpones a purge under a hold":   postponesPurgeUnderHold,
 		"exports more than a page at once": exportsManyPages,
@@ -178,6 +179,7 @@ func leavesOnlyWhatTheGuideLists(o *leaverScene) {
 		"agent":      {"ingest.events", "ingest.names", "search.documents", "search.names"},
 		"quote":      {"ingest.events", "search.documents"},
 		"sharedfile": {"objects"},
+		"read":       {"ingest.turns"},
 	}, o.findMarks())
 	require.Zero(o, o.count(`SELECT FROM ingest.people WHERE community_id = @community
 		AND num_nonnulls(escrowed_key, refresh_token) > 0`))
@@ -276,6 +278,7 @@ func continuesErasureAfterCrash(co *company) {
 }
 
 func deletesOwnAccount(co *company) {
+	co.c.Set(co, co.host, api.Settings{ForbidVanishing: new(false)})
 	bob := co.session("bob", "")
 	co.c.PutMember(co, co.host, user(co.T, "ada"))
 	for _, person := range []*sdk.Client{bob.Client, co.as(co.key("ada"))} {
@@ -296,6 +299,7 @@ func deletesOwnAccount(co *company) {
 }
 
 func guardsReplacedKeys(co *company) {
+	co.c.Set(co, co.host, api.Settings{ForbidVanishing: new(false)})
 	co.c.PutMember(co, co.host, user(co.T, "ada"))
 	ownKey := co.key("ada's next")
 	co.replaceKey(co.key("ada").PubKey(), ownKey)
@@ -310,6 +314,15 @@ func guardsReplacedKeys(co *company) {
 		}
 	}
 	require.NoError(co, errOf(api.DeleteAccount.Call(co.Context(), bob, api.Empty{})), "the provider vouches for Bob")
+}
+
+func signsNoVanishRequest(co *company) {
+	co.c.Set(co, co.host, api.Settings{ForbidVanishing: new(false)})
+	vanish := func(as *sdk.Client) error {
+		return errOf(as.Publish(co.Context(), &nostr.Event{Kind: nostr.KindVanish, Tags: nostr.Tags{{"relay", "ALL_RELAYS"}}}))
+	}
+	require.ErrorContains(co, vanish(co.session("bob", "").Client), "does not sign")
+	require.NoError(co, vanish(co.as(co.signIn("bob"))))
 }
 
 func bansNoThrowawayKey(co *company) {
@@ -346,7 +359,6 @@ func guardsAccountDeletion(co *company) {
 	require.ErrorContains(co, deleteAs(co.tokenOf(bob)), "token")
 	requireRefusal(co.T, deleteAs(co.deviceOf(bob)), http.StatusForbidden, errcode.RecentSignInRequired)
 
-	co.c.Set(co, co.host, api.Settings{ForbidVanishing: new(true)})
 	require.ErrorContains(co, deleteAs(bob), "keeps its records")
 	co.c.Set(co, co.host, api.Settings{ForbidVanishing: new(false)})
 	co.count(`UPDATE ingest.credentials SET created_at = now() - interval '11 minutes' WHERE community_id = @community`)

@@ -127,7 +127,7 @@ func TestBan_SerializesWithPromotion(t *testing.T) {
 	}
 }
 
-func TestBan_RemovesRevokesAndLogs(t *testing.T) {
+func TestBan_RevokesAndLogs(t *testing.T) {
 	f := storetest.New(t)
 	revocations, closed := f.RecordRevocations(), f.NewClosedCommunity()
 	version := f.ACLVersion(closed)
@@ -137,7 +137,6 @@ func TestBan_RemovesRevokesAndLogs(t *testing.T) {
 	bob := nostrtest.PubKey("bob")
 	require.Equal(t, []txn.Revocation{{Community: closed, PubKey: &bob, ACLVersion: version + 1}}, *revocations)
 	require.Equal(t, policy.Banned, f.Submit(f.ValidatedEventIn(closed, "bob")))
-	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.community_members WHERE pubkey = $1`, bob[:]))
 	require.Equal(t, 1, f.Count(`
 SELECT count(*) FROM ingest.moderation_actions
 WHERE community_id = $1 AND action = 'ban' AND actor = $2 AND command_id = $3 AND pubkey = $4 AND reason = 'rude'
@@ -161,7 +160,7 @@ WHERE community_id = $1 AND action = 'ban' AND actor = $2 AND command_id = $3 AN
 	f.MustAccept(f.ValidatedEventIn(closed, "bob", nostrtest.Content("again")))
 }
 
-func TestBan_EndRestoresMemberships(t *testing.T) {
+func TestBan_KeepsMemberships(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	bob := nostrtest.PubKey("bob")
 	send := func(user string, kind nostr.Kind, h string, tags ...nostrtest.Option) {
@@ -181,11 +180,13 @@ SELECT concat_ws(' ', (SELECT role FROM ingest.community_members WHERE pubkey = 
 	}
 	f.Moderate(moderation.BanPubKey(bob))
 	f.Moderate(moderation.BanPubKey(bob))
-	require.Empty(t, access())
+	require.Equal(t, "admin deleted:owner hidden:owner kept:owner", access())
+	require.NotContains(t, f.MemberList(f.Community), bob.String())
 	send("alice", nostr.KindEditMetadata, "hidden", nostrtest.Tag("visibility", "private"))
 	send("alice", nostr.KindDeleteChannel, "deleted")
 	f.MustAccept(f.Command(f.Community, "owner", nostr.KindUnban, storetest.P("bob")))
-	require.Equal(t, "member kept:admin", access())
+	require.Equal(t, "admin kept:owner", access(), "Alice made a channel private without seeing Bob in it")
+	require.Contains(t, f.MemberList(f.Community), bob.String())
 
 	f.PutMember(f.Community, "bob", policy.RoleGuest)
 	f.Moderate(moderation.BanPubKey(bob))
@@ -193,12 +194,45 @@ SELECT concat_ws(' ', (SELECT role FROM ingest.community_members WHERE pubkey = 
 	require.NoError(t, err)
 	_, err = f.Moderation.ExpireBans(t.Context(), 10)
 	require.NoError(t, err)
-	require.Equal(t, "guest kept:admin", access())
+	require.Equal(t, "guest kept:owner", access())
 
 	f.Moderate(moderation.BanPubKey(bob))
 	f.Moderate(moderation.UnallowPubKey(bob))
 	f.Moderate(moderation.UnbanPubKey(bob))
 	require.Empty(t, access(), "a removal during the ban must last")
+}
+
+func TestBan_OfAnAdminEndsOnlyByAnOwner(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	closed := f.NewClosedCommunity()
+	require.NoError(t, f.Attest(closed, "bot", "bob", time.Time{}))
+	f.PutMember(closed, "bot", policy.RoleAdmin)
+	soon := storetest.Expiration(time.Now().Add(time.Minute))
+	for _, name := range []string{"second", "bob"} { // Bob's agent is an admin
+		key := nostrtest.PubKey(name)
+		f.ModerateIn(closed, moderation.BanPubKey(key))
+		for _, kind := range []nostr.Kind{nostr.KindUnban, nostr.KindBan} {
+			require.Equal(t, moderation.AdminProtected, f.Submit(f.Command(closed, "admin", kind, storetest.P(name), soon)))
+		}
+		for _, change := range []moderation.Change{moderation.UnbanPubKey(key), moderation.AllowPubKey(key)} {
+			request := moderation.Request{Community: closed, Actor: nostrtest.PubKey("admin")}
+			_, err := f.Moderation.Moderate(t.Context(), request, change)
+			require.ErrorContains(t, err, moderation.AdminProtected.Message)
+		}
+		f.ModerateIn(closed, moderation.UnbanPubKey(key))
+		f.MustAccept(f.ValidatedEventIn(closed, name))
+	}
+}
+
+// The ban ends the attestation, so another member could attest the key and let Bob read through it.
+func TestBan_RemovesProvisionalAgentsFromChannels(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	f.CreateChannel("hall", nostrtest.Tag("private"))
+	f.MustSend("owner", nostr.KindPutUser, "hall", storetest.P("bot"))
+	require.NoError(t, f.Attest(f.Community, "bot", "bob", time.Time{}))
+	f.Exec(`UPDATE ingest.agents SET provisional = true WHERE community_id = $1`)
+	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("bob")))
+	require.Equal(t, policy.NotChannelMember, f.Submit(f.Chat("bot", "hall", "hello")))
 }
 
 func TestBan_Expires(t *testing.T) {

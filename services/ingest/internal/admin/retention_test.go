@@ -231,3 +231,39 @@ func TestSweep_KeepsWhatWasSentWhileTheClockWasBehind(t *testing.T) {
 	require.EqualValues(t, 1, f.sweep().Events)
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE id = $1`, kept.Event.ID[:]))
 }
+
+func TestSweep_KeepsThePreviousPeriodAtFirst(t *testing.T) {
+	for name, shorten := range map[string]func(retentionFixture){
+		"the community's": func(f retentionFixture) { f.set("", 30, false) },
+		"in two steps": func(f retentionFixture) {
+			f.set("", 10, false)
+			f.set("", 30, false)
+		},
+		"a channel's": func(f retentionFixture) { f.set("a", 30, false) },
+		"a channel's, to the community's pending one": func(f retentionFixture) {
+			f.set("", 30, false)
+			f.set("a", 30, false)
+		},
+		"a channel's, to the default": func(f retentionFixture) {
+			f.set("a", 90, false)
+			f.set("", 30, false)
+			f.sweep()
+			f.set("a", period.Default, false)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newRetentionFixture(t)
+			f.set("", 90, false)
+			f.sweep()
+			shorten(f)
+			for _, age := range []int{60, 120} {
+				f.MustAccept(f.Chat("owner", "a", "old", nostrtest.CreatedAt(time.Now().AddDate(0, 0, -age).Unix())))
+			}
+			f.exec(`UPDATE ingest.communities SET retention_due_at = now()`)
+			deleted, _, err := f.server.Sweep(t.Context())
+			require.NoError(t, err)
+			require.EqualValues(t, 1, deleted.Events)
+			require.EqualValues(t, 1, f.sweep().Events)
+		})
+	}
+}

@@ -9,9 +9,11 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -225,4 +227,22 @@ func TestUpdate_MergesQuotas(t *testing.T) {
 		require.Empty(t, f.update("operator", api.Settings{Quotas: &step.change}))
 		require.Equal(t, step.want, *f.get("operator").Quotas)
 	}
+}
+
+func TestForbidVanishing_FollowsAccessUntilItIsChosen(t *testing.T) {
+	f := newSettingsFixture(t)
+	vanish := func(user string) bool {
+		request := f.ValidatedEvent(user, nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS"))
+		accepted := f.Submit(request).Accepted()
+		require.Equal(t, !accepted, *f.get("owner").ForbidVanishing)
+		return accepted
+	}
+	require.False(t, vanish("bob"))
+	require.Empty(t, f.update("owner", api.Settings{Access: new(api.AccessOpen)}))
+	require.True(t, vanish("bob"))
+	require.Empty(t, f.update("owner", api.Settings{Access: new(api.AccessClosed)}))
+	require.False(t, vanish("carol"))
+	require.Empty(t, f.update("owner", api.Settings{Access: new(api.AccessOpen)}))
+	require.Empty(t, f.update("owner", api.Settings{Access: new(api.AccessClosed), ForbidVanishing: new(false)}))
+	require.True(t, vanish("carol"))
 }

@@ -1,7 +1,9 @@
 package chat_test
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -13,45 +15,73 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
 
-func TestRemoveFromAll_ReassignsOrDeletesOwnerlessChannels(t *testing.T) {
-	for name, tt := range map[string]struct {
-		private bool
-		others  []string // name and role pairs
-		want    map[string]string
-	}{
-		"member inherits": {
-			true,
-			[]string{"bot", "bot", "guest", "guest", "bob", "member"},
-			rolesByKey("bot", "bot", "guest", "guest", "bob", "owner"),
-		},
-		"only guests and bots remain": {
-			true, []string{"bot", "bot", "guest", "guest"}, rolesByKey("bot", "bot", "guest", "guest", "owner", "owner"),
-		},
-		"community owner is a guest": {true, []string{"owner", "guest"}, rolesByKey("owner", "owner")},
-		"empty open channel":         {false, nil, rolesByKey("owner", "owner")},
-		"empty private channel":      {true, nil, rolesByKey()},
+// manages reports whether a user has a power that only an owner has. It changes nothing in the end.
+func (h *channelFixture) manages(user string) bool {
+	h.T.Helper()
+	v, _ := h.send(user, nostr.KindPutUser, storetest.P("heir"), nostrtest.Tag("role", "owner"))
+	h.Exec(`DELETE FROM ingest.channel_members WHERE community_id = $1 AND pubkey = $2`, storetest.Key("heir"))
+	return v.Accepted()
+}
+
+func TestLeaving_NeitherDeletesNorHandsOverAChannel(t *testing.T) {
+	alice := nostrtest.PubKey("alice")
+	for name, others := range map[string][]string{
+		"nobody remains":             nil,
+		"guests and programs remain": {"bot", "bot", "visitor", "guest", "gus", "member", "agent", "member"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var opts []nostrtest.Option
-			if tt.private {
-				opts = append(opts, nostrtest.Tag("private"))
+			h := newChannelFixture(t, nostrtest.Tag("private"))
+			h.PutMember(h.Community, "gus", policy.RoleGuest)
+			require.NoError(t, h.Attest(h.Community, "agent", "owner", time.Time{}))
+			for pair := range slices.Chunk(others, 2) {
+				h.mustSend("alice", nostr.KindPutUser, storetest.P(pair[0]), nostrtest.Tag("role", pair[1]))
 			}
-			h := newChannelFixture(t, opts...)
-			for i := 0; i < len(tt.others); i += 2 {
-				h.mustSend("alice", nostr.KindPutUser, storetest.P(tt.others[i]), nostrtest.Tag("role", tt.others[i+1]))
-			}
-			h.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
-			require.Equal(t, tt.want, h.members())
-			if len(tt.want) > 0 {
-				requireSnapshots(h.Fixture, "hall")
-				return
-			}
-			require.Equal(t, 1, h.Count(`SELECT count(*) FROM ingest.deleted_channels`))
-			h.mustSend("bob", nostr.KindCreateChannel, nostrtest.Tag("name", "Second"))
+			before := h.members()
+			h.Moderate(moderation.BanPubKey(alice))
+			require.Equal(t, before, h.members())
+			require.Equal(t, rolesByKey(others...), h.ChannelMembers("hall"))
+			h.Moderate(moderation.UnbanPubKey(alice))
 			requireSnapshots(h.Fixture, "hall")
-			require.NotNil(t, stateEvent(h.Fixture, "hall", nostr.KindChannelRoles))
+
+			h.Moderate(moderation.UnallowPubKey(alice))
+			require.Equal(t, rolesByKey(others...), h.members())
+			requireSnapshots(h.Fixture, "hall")
+			for _, user := range []string{"owner", "bot", "visitor", "gus", "agent"} {
+				require.False(t, h.manages(user), user)
+			}
 		})
 	}
+}
+
+func TestStandIn_IsAnAdminOrElseAMember(t *testing.T) {
+	h := newChannelFixture(t, nostrtest.Tag("private"))
+	h.PutMember(h.Community, "gus", policy.RoleGuest)
+	for user, role := range map[string]string{"bob": "member", "carol": "admin", "gus": "admin"} {
+		h.mustSend("alice", nostr.KindPutUser, storetest.P(user), nostrtest.Tag("role", role))
+	}
+	before := h.members()
+	managers := func() []string {
+		return slices.DeleteFunc([]string{"bob", "carol", "gus"}, func(user string) bool { return !h.manages(user) })
+	}
+	h.Exec(`INSERT INTO ingest.leases (community_id, pubkey) VALUES ($1, $2)`, storetest.Key("alice"))
+	require.Empty(t, managers(), "the owner only needs to sign in")
+	h.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
+	require.Equal(t, []string{"carol"}, managers())
+	h.Moderate(moderation.BanPubKey(nostrtest.PubKey("carol")))
+	require.Equal(t, []string{"bob"}, managers())
+	h.mustReject("target is not a relay member",
+		"bob", nostr.KindPutUser, storetest.P("carol"), nostrtest.Tag("role", "owner"))
+	h.Moderate(moderation.UnbanPubKey(nostrtest.PubKey("alice")))
+	require.Empty(t, managers())
+	require.Equal(t, before, h.members())
+}
+
+func TestStandIn_IsNobodyWhoMerelyJoinsAnOpenChannel(t *testing.T) {
+	h := newChannelFixture(t)
+	h.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
+	h.mustSend("stranger", nostr.KindJoinRequest)
+	require.False(t, h.manages("stranger"))
+	require.True(t, h.manages("owner"))
 }
 
 func TestRemoveFromAll_UpdatesMemberLists(t *testing.T) {
@@ -62,17 +92,9 @@ func TestRemoveFromAll_UpdatesMemberLists(t *testing.T) {
 	before := h.channelVersion()
 	_, err := h.Communities.RemoveMember(t.Context(), h.Community, nostrtest.PubKey("alice"))
 	require.NoError(t, err)
-	require.Equal(t, rolesByKey("bob", "member", "carol", "owner", "dave", "bot"), h.members())
+	require.Equal(t, rolesByKey("bob", "member", "carol", "admin", "dave", "bot"), h.members())
 	require.Equal(t, before+1, h.channelVersion())
 	requireSnapshots(h.Fixture, "hall")
-	for _, name := range []string{"carol", "bob"} {
-		_, err := h.Communities.RemoveMember(t.Context(), h.Community, nostrtest.PubKey(name))
-		require.NoError(t, err)
-	}
-	require.Equal(t, rolesByKey("dave", "bot", "owner", "owner"), h.members(),
-		"the community owner inherits instead of a bot")
-	requireSnapshots(h.Fixture, "hall")
-
 	for i := range channel.MaxInlineChannels + 2 {
 		v := h.Submit(h.Command(h.Community, "erin", nostr.KindCreateChannel, nostrtest.Channel("room-"+string(rune('a'+i)))))
 		require.Equal(t, policy.Verdict{}, v)

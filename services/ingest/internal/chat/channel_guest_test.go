@@ -9,36 +9,11 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
 
 // These tests are about guests of the community, who can have any role in a channel.
-
-func TestSuccession_PrefersMembersToGuests(t *testing.T) {
-	for name, tt := range map[string]struct {
-		visibility string
-		others     []string
-		want       map[string]string
-	}{
-		"member inherits before a senior guest": {"private", []string{"bob"}, rolesByKey("gus", "admin", "bob", "owner")},
-		"community owner takes an open channel": {"public", nil, rolesByKey("gus", "admin", "owner", "owner")},
-		// Otherwise the community's owner could enter any private channel by demoting its members.
-		"guest keeps a private channel": {"private", nil, rolesByKey("gus", "owner")},
-	} {
-		t.Run(name, func(t *testing.T) {
-			h := newChannelFixture(t, nostrtest.Tag(tt.visibility))
-			h.PutMember(h.Community, "gus", policy.RoleGuest)
-			h.mustSend("alice", nostr.KindPutUser, storetest.P("gus"), nostrtest.Tag("role", "admin"))
-			for _, other := range tt.others {
-				h.mustSend("alice", nostr.KindPutUser, storetest.P(other))
-			}
-			h.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
-			require.Equal(t, tt.want, h.members())
-		})
-	}
-}
 
 func TestGuestOwner_CannotLetOthersIn(t *testing.T) {
 	h := newChannelFixture(t, nostrtest.Tag("closed"))
