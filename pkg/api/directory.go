@@ -123,7 +123,9 @@ type Channel struct {
 	TTL int `json:"ttl,omitempty"`
 	// Role is the caller's role in the channel. It is absent for a non-member.
 	Role string `json:"role,omitempty"`
-	// MemberCount includes unclaimed imported authors.
+	// StandsIn is true if the caller has an owner's powers, because no owner of the channel has access.
+	StandsIn bool `json:"stands_in,omitempty"`
+	// MemberCount includes unclaimed imported authors and banned members.
 	MemberCount int `json:"member_count"`
 	// Participants is set only for conversations.
 	Participants []nostr.PubKey `json:"participants,omitempty"`

@@ -13,7 +13,7 @@ import (
 var (
 	// Offboard bans people permanently, and revokes everything that acts for them. The caller must outrank each
 	// person, so only OffboardMember can offboard an owner. Either all of the people are offboarded, or none is.
-	// Lifting a ban restores the person's membership, but not what was revoked. Repeating the call is harmless.
+	// Memberships and roles stay, and count again if the ban is lifted. Repeating the call is harmless.
 	Offboard = define[OffboardRequest, Offboarding](Route{
 		Pattern: "POST /api/offboard", Service: Ingest, Caller: Moderator, MaxBody: 16 << 10,
 	})
@@ -67,7 +67,7 @@ type OffboardMemberRequest struct {
 // Offboarding lists the consequences of offboarding people. It omits the private channels that the caller
 // cannot read, and everything in them.
 type Offboarding struct {
-	// People holds the current keys of the people, with the roles that they had.
+	// People holds the current keys of the people, with their roles.
 	People []OffboardedKey `json:"people"`
 	// Revoked names the kinds of things that stop acting for the people, such as "webhooks". It is the same for
 	// everyone, and does not say which of them a person has.
@@ -84,7 +84,7 @@ type Offboarding struct {
 // OffboardedKey describes a key that an Offboarding concerns.
 type OffboardedKey struct {
 	PubKey nostr.PubKey `json:"pubkey"`
-	// Name can be empty. Role is empty for a key that is not a member, such as a key with a temporary ban.
+	// Name can be empty. Role is empty for a key that is not a member.
 	Name string `json:"name"`
 	Role string `json:"role"`
 }
@@ -98,9 +98,6 @@ type Orphan struct {
 	Name string `json:"name"`
 	// ChannelName is the name of the channel of a repository, webhook or workflow.
 	ChannelName string `json:"channel_name,omitempty"`
-	// Successor is the next owner of a channel. It is absent if nobody can inherit the channel.
-	Successor     nostr.PubKey `json:"successor,omitzero"`
-	SuccessorName string       `json:"successor_name,omitempty"`
 }
 
 // OperatorKeyChange is the result of SetOperatorKey.

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -81,8 +82,8 @@ type Settings struct {
 
 	// Access says who can use the community. An owner chooses from allowed_access.
 	Access *Access `json:"access,omitempty" role:"owner"`
-	// RetentionDays is how long messages and files are kept, or 0 for forever. Deletion starts an hour
-	// after a change. An owner chooses between min_retention_days and max_retention_days.
+	// RetentionDays is how long messages and files are kept, or 0 for forever. A shorter period starts
+	// after 7 days. An owner chooses between min_retention_days and max_retention_days.
 	RetentionDays *int `json:"retention_days,omitempty" role:"owner"`
 	// Agents is admit if a closed community admits its members' agents (NIP-OA), or refuse.
 	Agents *string `json:"agents,omitempty" role:"owner"`
@@ -94,7 +95,8 @@ type Settings struct {
 	// KeyExport lets people export the key that the relay holds for them. An exported key cannot be revoked
 	// except by replacing it.
 	KeyExport *bool `json:"key_export,omitempty" role:"owner"`
-	// ForbidVanishing refuses requests to erase all of a user's events (NIP-62).
+	// ForbidVanishing refuses requests to erase all of a user's events (NIP-62), and to delete an account. Until
+	// it is set, it is true exactly while the community is closed.
 	ForbidVanishing *bool `json:"forbid_vanishing,omitempty" role:"owner"`
 	// LegalHold keeps deleted and replaced events for the operator's export, until 30 days after it is
 	// turned off. It also pauses retention, and refuses vanishing and the community's deletion.
@@ -152,6 +154,19 @@ type SettingsView struct {
 	// of company sign-in. DeclaredIn says where the declaration is kept. Only moderators see either.
 	Declared   []string `json:"declared,omitempty"`
 	DeclaredIn string   `json:"declared_in,omitempty"`
+	// PendingRetention is present while retention_days has been shortened, and is not in force yet.
+	PendingRetention *PendingRetention `json:"pending_retention,omitempty"`
+}
+
+// RetentionDelay is the time after which a shorter retention period starts.
+const RetentionDelay = 7 * 24 * time.Hour
+
+// PendingRetention describes the wait for a shorter retention period.
+type PendingRetention struct {
+	// StartsAt is when the shorter period starts, in Unix seconds.
+	StartsAt int64 `json:"starts_at"`
+	// PreviousDays is the period until then, or 0 for forever.
+	PreviousDays int `json:"previous_days"`
 }
 
 // Setting describes a field of Settings.

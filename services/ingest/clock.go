@@ -42,6 +42,8 @@ var resets = []clock.Reset{
 	// Deletion.
 	clock.Limit("ingest.communities", "retention_due_at", retention.Interval),
 	clock.Limit("ingest.communities", "retention_started_at", 0),
+	clock.Limit("ingest.communities", "retention_starts_at", api.RetentionDelay),
+	clock.Limit("ingest.channels", "retention_starts_at", api.RetentionDelay),
 	clock.Limit("ingest.communities", "hold_changed_at", 0),
 	clock.Limit("ingest.deleted_channels", "deleted_at", 0),
 	clock.Due("ingest.community_deletions", "lease_until", purgeLease),

@@ -207,7 +207,6 @@ func testOffboardingPreview(t *testing.T, l *leaver) {
 	var lines []string
 	for _, o := range l.offboard(l.alice.api, api.OffboardRequest{}).Orphans {
 		lines = append(lines, strings.TrimSpace(o.Type+" "+o.Name+" "+o.ChannelName))
-		require.Equal(t, o.Type == "channel", o.Successor == nostrtest.PubKey("alice"))
 	}
 	require.Equal(t, []string{
 		"agent Helper", "channel hr-name", "repository hr-code hr-name", "webhook Alerts hr-name", "workflow Flow hr-name",

@@ -7,7 +7,7 @@
 //   - An anonymous reader is admitted only to a public community, and is never a member or a
 //     recipient.
 //   - A banned key is not admitted, and neither are its agents. Agents also share their owner's
-//     timeout.
+//     timeout. The key's memberships and roles stay stored, and give it nothing.
 //   - A key whose lease from company sign-in has ended counts as banned.
 //   - A replaced key and an imported author's key count as banned. So do a replaced key's agents,
 //     until the new key attests them.

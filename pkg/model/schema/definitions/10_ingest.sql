@@ -142,6 +142,48 @@ SELECT community_id, pubkey, made_by, 'email', 'address', address, NULL
 FROM workflow.email_addresses WHERE made_by IS NOT NULL;
 GRANT SELECT ON ingest.delegations TO apiary_ingest;
 
+-- Records
+-- =======
+
+-- The value of the setting forbid_vanishing. Until someone chooses, a closed community keeps its records.
+CREATE OR REPLACE FUNCTION ingest.forbids_vanishing(chosen boolean, access text) RETURNS boolean
+LANGUAGE sql IMMUTABLE PARALLEL SAFE RETURN coalesce(chosen, access = 'closed');
+
+-- Makes a retention period that is shorter than the one in force start after api.RetentionDelay (ADR 202).
+CREATE OR REPLACE FUNCTION ingest.delay_retention() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+    forever CONSTANT integer := 2147483647; -- stands for 0, so that periods compare by their length
+    parent ingest.communities;
+    in_force integer;
+BEGIN
+    IF TG_TABLE_NAME = 'channels' THEN
+        SELECT * INTO parent FROM ingest.communities WHERE id = NEW.community_id;
+    END IF;
+    in_force := coalesce(OLD.retention_days,
+        CASE WHEN parent.retention_starts_at > public.confirmed_now() THEN parent.previous_retention_days END,
+        parent.retention_days);
+    in_force := coalesce(nullif(in_force, 0), forever);
+    IF OLD.retention_starts_at > public.confirmed_now() THEN
+        in_force := greatest(in_force, coalesce(nullif(OLD.previous_retention_days, 0), forever));
+    END IF;
+    NEW.previous_retention_days := coalesce(nullif(in_force, forever), 0);
+    -- The confirmed time keeps a clock that is behind from shortening the delay.
+    NEW.retention_starts_at := CASE WHEN nullif(coalesce(NEW.retention_days, parent.retention_days), 0) < in_force
+        THEN interval '168 hours' + greatest(now(), (SELECT confirmed_at FROM public.apiary_clock WHERE id = 1)) END;
+    RETURN NEW;
+END
+$$;
+
+CREATE OR REPLACE TRIGGER delay_retention BEFORE UPDATE OF retention_days ON ingest.communities FOR EACH ROW
+WHEN (OLD.retention_days IS DISTINCT FROM NEW.retention_days
+    AND current_setting('apiary.restoring', true) IS DISTINCT FROM 'on')
+EXECUTE FUNCTION ingest.delay_retention();
+
+CREATE OR REPLACE TRIGGER delay_retention BEFORE UPDATE OF retention_days ON ingest.channels FOR EACH ROW
+WHEN (OLD.retention_days IS DISTINCT FROM NEW.retention_days
+    AND current_setting('apiary.restoring', true) IS DISTINCT FROM 'on')
+EXECUTE FUNCTION ingest.delay_retention();
+
 -- Members and names
 -- =================
 

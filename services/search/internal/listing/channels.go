@@ -45,6 +45,7 @@ SELECT ch.position, ch.h AS id, ch.name, ch.type, ch.about, ch.topic, ch.visibil
     ch.archived_at IS NOT NULL AS archived, ch.closed OR ch.visibility = 'private' AS closed, ch.restricted
         OR ch.visibility = 'private' AS restricted, coalesce(ch.ttl_seconds, 0) AS ttl,
     `+access.ChannelRole("@community", "ch.id", self)+` AS role,
+    `+access.StandsIn("@community", "ch", self)+` AS stands_in,
     coalesce(ch.member_count, (SELECT count(*) `+membersOf("ch.id")+`)) AS member_count,
     CASE WHEN ch.type = 'dm' THEN ARRAY(SELECT m.pubkey `+membersOf("ch.id")+`
         ORDER BY m.pubkey) END AS participants

@@ -59,9 +59,12 @@ SELECT ch.id AS channel, ch.type = 'dm' AS direct FROM ingest.channels ch
 WHERE ch.community_id = @community AND ch.h = @h AND ` + access.ReaderAdmitted + ` AND ` + access.ReadableChannel)
 
 	sqlTotal = stmt.Query[struct{ access.Reader }, int](access.ReaderCTE+`
-SELECT count(*) FROM ingest.community_members m
-WHERE m.community_id = @community AND `+access.ReaderAdmitted+`
-    AND (NOT `+isGuest+` OR m.pubkey = `+self+`)`, stmt.ScansCommunity("community_members"))
+SELECT CASE WHEN `+access.ReaderAdmitted+` IS NOT TRUE THEN 0 WHEN `+isGuest+` THEN 1
+    ELSE (SELECT count(*) FROM ingest.community_members WHERE community_id = @community)
+        - (SELECT count(*) FROM ingest.banned_pubkeys b
+            CROSS JOIN ingest.community_members_by_pubkey(@community, b.pubkey)
+            WHERE b.community_id = @community AND (b.expires_at > now()) IS NOT FALSE) END`,
+		stmt.ScansCommunity("banned_pubkeys", "community_members"))
 
 	sqlChannelMembers = users(`
 SELECT m.pubkey, m.role, `+position+` `+membersOf("@channel")+` AND `+position+` > @after
@@ -71,6 +74,7 @@ ORDER BY `+position, stmt.Uses("channel_members_order"))
 	sqlMembers = users(`
 (SELECT m.pubkey, m.role, `+position+` FROM ingest.community_members m
 WHERE m.community_id + 0 = @community AND `+position+` > @after AND NOT `+isGuest+`
+    AND NOT `+access.HasBan("@community", "m.pubkey")+`
 ORDER BY `+position+`)
 UNION ALL SELECT `+self+`, 'guest', '' WHERE `+isGuest, stmt.Uses("community_members_order"))
 
@@ -116,8 +120,8 @@ func roleOf(key string) string {
         THEN ` + access.RoleOf("@community", key) + ` ELSE '' END`
 }
 
-// listed is false for an imported author, except in a conversation, as in kind 39002.
-func listed(key string) string { return `(@direct OR NOT ` + access.Retired("@community", key) + `)` }
+// listed is false for an imported author and a banned key, except in a conversation, as in kind 39002.
+func listed(key string) string { return `(@direct OR ` + access.Listed("@community", key) + `)` }
 
 // users returns a statement that adds the profile to a page of source, whose sorted rows have a key, a role
 // and a position.

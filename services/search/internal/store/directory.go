@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
@@ -56,6 +57,7 @@ SELECT c.id, c.name, c.description, c.icon, c.access = 'closed' AS closed, c.acc
     ARRAY(SELECT b.network::text FROM ingest.blocked_networks b WHERE b.community_id = c.id
         ORDER BY b.decided_at DESC, b.network LIMIT $2) AS blocked_networks,
     (SELECT m.pubkey FROM ingest.community_members m WHERE m.community_id = c.id AND m.role = 'owner'
+        AND NOT `+access.HasBan("c.id", "m.pubkey")+`
         ORDER BY m.added_at, m.pubkey LIMIT 1) AS owner,
     c.uuid::text, c.archived_at IS NOT NULL AS archived, pg_catalog.pg_is_in_recovery() AS standby
 FROM (

@@ -57,7 +57,8 @@ WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())
 ORDER BY `+byOwnerLast+`, decided_at DESC, pubkey LIMIT $2`,
 		stmt.ScansCommunity("banned_pubkeys")),
 	Members: stmt.Query2[tenant.ID, int, Entry](`
-SELECT encode(pubkey, 'hex') AS value, '' AS reason FROM ingest.community_members WHERE community_id = $1
+SELECT encode(pubkey, 'hex') AS value, '' AS reason FROM ingest.community_members m
+WHERE community_id = $1 AND NOT `+access.HasBan("$1", "m.pubkey")+`
 ORDER BY added_at DESC, pubkey LIMIT $2`, stmt.ScansCommunity("community_members")),
 	BannedEvents: stmt.Query2[tenant.ID, int, Entry](`
 SELECT encode(id, 'hex') AS value, reason FROM ingest.banned_events WHERE community_id = $1

@@ -28,7 +28,7 @@ type membersWithRoleArgs struct {
 // sqlMembersWithRole unless it is empty, @group is a group that the members must also belong to.
 var sqlMembersWithRole = stmt.Query[membersWithRoleArgs, string](`
 SELECT encode(m.pubkey, 'hex') FROM workflow.channel_members m
-WHERE m.community_id = @community AND m.channel_id = @channel_id AND m.role = ANY (@roles)
+WHERE m.community_id = @community AND m.channel_id = @channel_id AND m.role = ANY (@roles) AND NOT m.barred
     AND (@group::text = '' OR EXISTS (SELECT FROM workflow.group_members g
         WHERE g.community_id = @community AND g.handle = @group AND g.pubkey = m.pubkey OFFSET 0))
 ORDER BY m.added_at LIMIT @limit`, stmt.Uses("channel_members_pkey"))

@@ -21,9 +21,10 @@ func (f *OffboardFlags) Request(keys []nostr.PubKey) api.OffboardRequest {
 	return api.OffboardRequest{PubKeys: keys, Reason: f.Reason, DryRun: !f.Yes}
 }
 
-// orphanFates says what becomes of each type of api.Orphan, other than a channel.
+// orphanFates says what becomes of each type of api.Orphan.
 var orphanFates = map[string]string{
 	"agent": "revoked", "repository": "stays; an admin can adopt it", "webhook": "stopped", "workflow": "stopped",
+	"channel": "stays; its remaining people or the moderators manage it",
 }
 
 // Report prints the result of Request. Unless the flags chose a mode, it then returns a usage error, so that no
@@ -53,7 +54,7 @@ func (f *OffboardFlags) Report(env Env, out api.Offboarding) error {
 	if out.Truncated {
 		env.Notef("a list stopped at %d entries", api.MaxConsequences)
 	}
-	fmt.Fprintln(env.Out, "Private channels that you are not in are not shown. One that has no other member is deleted.")
+	fmt.Fprintln(env.Out, "Private channels that you are not in are not shown. No channel is deleted.")
 	if !f.Yes && !f.DryRun {
 		return Usagef("nothing has changed; to offboard, run the command again with --yes")
 	}
@@ -84,11 +85,7 @@ func orphanRows(orphans []api.Orphan) (rows [][]any) {
 		if o.ChannelName != "" {
 			name += " in #" + o.ChannelName
 		}
-		fate := cmp.Or(orphanFates[o.Type], "has no owner")
-		if !o.Successor.IsZero() {
-			fate = "passes to " + cmp.Or(o.SuccessorName, o.Successor.String())
-		}
-		rows = append(rows, []any{"", o.Type, name, fate})
+		rows = append(rows, []any{"", o.Type, name, orphanFates[o.Type]})
 	}
 	return rows
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 )
@@ -103,16 +104,13 @@ func parseValue(value reflect.Value, text string) error {
 	return nil
 }
 
-// WarnOfDeletion tells the user that change, which was applied, will delete history.
-func WarnOfDeletion(env Env, change api.Settings) {
-	if days := change.RetentionDays; days != nil && *days > 0 {
-		env.Notef("permanent deletion of messages and files older than %d days starts in one hour", *days)
-	}
-}
-
 // PrintSettings writes view as JSON, or as a table with the names and values that ParseSettings accepts.
-// The table shortens long values.
+// The table shortens long values. A note warns of a shorter retention period that has yet to start.
 func PrintSettings(env Env, view api.SettingsView) error {
+	if pending := view.PendingRetention; pending != nil {
+		env.Notef("permanent deletion of messages and files older than %d days starts on %s",
+			*view.RetentionDays, time.Unix(pending.StartsAt, 0).UTC().Format(time.DateOnly))
+	}
 	rows := [][]any{{"SETTING", "VALUE", "CHANGED BY"}}
 	for _, s := range view.Present() {
 		value := s.Value.Elem()

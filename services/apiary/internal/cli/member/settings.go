@@ -23,11 +23,7 @@ func (c *Settings) Run(ctx context.Context, env command.Env) error {
 	if len(c.Changes) == 0 {
 		return printSettings(ctx, env, c, "read settings", api.GetSettings, api.Empty{})
 	}
-	if err := printSettings(ctx, env, c, "change settings", api.UpdateSettings, changes); err != nil {
-		return err
-	}
-	command.WarnOfDeletion(env, changes)
-	return nil
+	return printSettings(ctx, env, c, "change settings", api.UpdateSettings, changes)
 }
 
 func printSettings[In any](

@@ -40,6 +40,7 @@ type Community struct {
 	MemberRemove memberRemoveCmd `cmd:"" help:"Remove a member, effective immediately."`
 	Offboard     offboardCmd     `cmd:"" help:"Ban a person who is leaving, even an owner, and revoke all that acts for them. Shows the consequences first."`
 	Reinstate    reinstateCmd    `cmd:"" help:"Let a banned or deactivated person return, such as an owner who is locked out."`
+	Ownerless    ownerlessCmd    `cmd:"" help:"List, hand over or delete the channels whose owners have all left or are banned."`
 	ExportPerson exportPersonCmd `cmd:"" help:"Write a person's account, events and files to a ZIP archive."`
 	Erase        eraseCmd        `cmd:"" help:"Offboard a person and permanently delete their data."`
 }
@@ -146,7 +147,6 @@ func (c *setCmd) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	command.WarnOfDeletion(env, change)
 	return command.PrintSettings(env, view)
 }
 

@@ -48,7 +48,7 @@ func (c *retentionCmd) Run(ctx context.Context, env command.Env) error {
 		rows = append(rows, []any{fmt.Sprintf("dry run: would delete %d events and %d files (%s)",
 			e.Events, e.Files, humanize.IBytes(uint64(e.FileBytes)))})
 	} else if days > 0 || days == retention.Default && out.Days > 0 {
-		env.Notef("permanent deletion starts in one hour; preview it with --dry-run")
+		env.Notef("a shorter period starts after 7 days; preview its permanent deletion with --dry-run")
 	}
 	return env.Table(result, rows)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -34,14 +35,14 @@ SELECT c.id, c.uuid::text AS community_id, c.name, c.access, c.created_at AS cre
     c.deleting_at IS NOT NULL AS deleting,
     ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC,
         h.host) AS hosts,
-    (SELECT count(*) FROM (SELECT FROM ingest.community_members m WHERE m.community_id = c.id LIMIT $3) AS counted)
-        AS members
+    (SELECT count(*) FROM (SELECT FROM ingest.community_members m WHERE m.community_id = c.id
+        AND NOT `+access.HasBan("c.id", "m.pubkey")+` LIMIT $3) AS counted) AS members
 FROM ingest.communities c WHERE c.id > $1 ORDER BY c.id LIMIT $2`,
 	stmt.Uses("communities_pkey", "community_hosts_community"), stmt.ScansCommunity("community_members"))
 
 var sqlListMembers = stmt.Query3[tenant.ID, []byte, int, api.CommunityMember](`
 SELECT pubkey, role, floor(extract(epoch FROM added_at))::bigint AS since
-FROM ingest.community_members WHERE community_id = $1 AND pubkey > $2
+FROM ingest.community_members m WHERE community_id = $1 AND pubkey > $2 AND NOT `+access.HasBan("$1", "m.pubkey")+`
 ORDER BY pubkey LIMIT $3`, stmt.ScansCommunity("community_members"))
 
 var errCursor = fault.New(fault.Invalid, "cursor must be the next value of an earlier response")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
@@ -20,11 +21,13 @@ import (
 var sqlCountOwned = stmt.Query1[nostr.PubKey, int](`
 SELECT count(*) FROM ingest.community_members m
 JOIN ingest.communities_by_id(m.community_id) AS c ON c.deleting_at IS NULL
-WHERE m.pubkey = $1 AND m.role = 'owner'`, stmt.Uses("community_members_owner"))
+WHERE m.pubkey = $1 AND m.role = 'owner' AND NOT `+access.HasBan("m.community_id", "$1"),
+	stmt.Uses("community_members_owner"))
 
 var sqlFirstOwner = stmt.Query1[tenant.ID, []byte](`
-SELECT pubkey FROM ingest.community_members
-WHERE community_id = $1 AND role = 'owner' ORDER BY added_at, pubkey LIMIT 1`,
+SELECT pubkey FROM ingest.community_members m
+WHERE community_id = $1 AND role = 'owner' AND NOT `+access.HasBan("$1", "m.pubkey")+`
+ORDER BY added_at, pubkey LIMIT 1`,
 	stmt.Uses("community_members_owners"))
 
 var (
@@ -70,7 +73,7 @@ func (s *Store) transfer(
 ) (result Transfer, err error) {
 	_, err = s.db.Modify(ctx, id, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		result = Transfer{}
-		role, err := tx.Role(ctx, newOwner)
+		role, err := tx.ActiveRole(ctx, newOwner)
 		if err != nil || role == policy.RoleOwner {
 			return err
 		}
@@ -118,7 +121,7 @@ func previousOwner(ctx context.Context, tx *txn.Tx, expected *nostr.PubKey) (*no
 	case expected == nil:
 		return new(nostr.PubKey(first)), nil
 	}
-	role, err := tx.Role(ctx, *expected)
+	role, err := tx.ActiveRole(ctx, *expected)
 	if err == nil && role != policy.RoleOwner {
 		err = ErrOwnerConflict
 	}
@@ -149,7 +152,7 @@ func requireOwner(ctx context.Context, tx *txn.Tx, owner *nostr.PubKey) error {
 	if owner == nil {
 		return nil
 	}
-	role, err := tx.Role(ctx, *owner)
+	role, err := tx.ActiveRole(ctx, *owner)
 	if err == nil && role != policy.RoleOwner {
 		return txn.ErrNoCommunity
 	}
@@ -158,7 +161,7 @@ func requireOwner(ctx context.Context, tx *txn.Tx, owner *nostr.PubKey) error {
 
 func (s *Store) owns(ctx context.Context, id tenant.ID, pubkey nostr.PubKey) (owns bool, err error) {
 	err = s.db.Retry(ctx, func(conn *pgx.Conn) error {
-		role, err := txn.Reader{Conn: conn, Community: id}.Role(ctx, pubkey)
+		role, err := txn.Reader{Conn: conn, Community: id}.ActiveRole(ctx, pubkey)
 		owns = role == policy.RoleOwner
 		return err
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -24,7 +25,8 @@ SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at AS crea
     ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC,
         h.host) AS hosts,
     (SELECT m.pubkey FROM ingest.community_members m
-        WHERE m.community_id = c.id AND m.role = 'owner' ORDER BY m.added_at, m.pubkey LIMIT 1) AS owner
+        WHERE m.community_id = c.id AND m.role = 'owner' AND NOT `+access.HasBan("c.id", "m.pubkey")+`
+        ORDER BY m.added_at, m.pubkey LIMIT 1) AS owner
 FROM ingest.communities c WHERE c.id = $1`, stmt.Uses("community_hosts_community", "community_members_owners"))
 
 var sqlCommunityByUUID = stmt.Query1[string, tenant.ID](`SELECT id FROM ingest.communities WHERE uuid = $1::uuid`)
@@ -36,7 +38,7 @@ SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at AS crea
     m.pubkey AS owner
 FROM ingest.community_members m
 JOIN ingest.communities_by_id(m.community_id) AS c ON c.deleting_at IS NULL
-WHERE m.pubkey = $1 AND m.role = 'owner'
+WHERE m.pubkey = $1 AND m.role = 'owner' AND NOT `+access.HasBan("c.id", "$1")+`
 ORDER BY c.id LIMIT $2`, stmt.Uses("community_hosts_community", "community_members_owner"))
 
 // maxListedOwned is the maximum number of communities that ListOwned returns.

@@ -87,6 +87,21 @@ WHERE retired_at <= now() AND retired_at > (
     SELECT snapshot_at FROM ingest.backup_state WHERE id = 1 AND snapshot_at > now() - interval '36 hours')`,
 	stmt.Scans("relay_keys", "escrow_secrets", "operator_keys", "signing_keys"), stmt.WallClock("only reports"))
 
+var sqlPendingRetention = stmt.Query0[findingRow](`
+SELECT false AS is_error,
+    format('a shorter retention period for %s%s starts on %s, and permanently deletes older history', scope,
+        (SELECT host FROM ingest.community_hosts WHERE community_id = p.community AND is_primary LIMIT 1),
+        to_char(starts_at AT TIME ZONE 'UTC', 'YYYY-MM-DD')) AS problem,
+    format('Preview it with "apiary community retention HOST --dry-run". To cancel it, set the period back to %s.',
+        coalesce(nullif(previous, 0) || 'd', 'forever')) AS remedy
+FROM (
+    SELECT id, '', retention_starts_at, previous_retention_days FROM ingest.communities
+    UNION ALL
+    SELECT community_id, 'channel ' || h || ' of ', retention_starts_at, previous_retention_days FROM ingest.channels
+) AS p (community, scope, starts_at, previous)
+WHERE starts_at > (SELECT public.confirmed_now()) ORDER BY starts_at LIMIT 100`,
+	stmt.Scans("channels", "communities"), stmt.Uses("community_hosts_community"))
+
 const day = 24 * time.Hour
 
 // maxLag is how far behind a consumer may be.
@@ -101,6 +116,7 @@ func Probes(db *pgxpool.Pool, b *bus.Bus, replicas int) map[string]clusterstatus
 		"postgres-collation":   query(db, sqlCollation),
 		"moves":                query(db, sqlMoves),
 		"key-rotation":         query(db, sqlKeyRotations),
+		"retention":            query(db, sqlPendingRetention),
 		"commit-log":           func(ctx context.Context) (findings, error) { return checkConsumers(ctx, db) },
 		"migrations":           func(ctx context.Context) (findings, error) { return checkSchema(ctx, db) },
 		"clock":                func(ctx context.Context) (findings, error) { return checkClock(ctx, db) },

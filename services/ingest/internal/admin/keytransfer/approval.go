@@ -59,7 +59,7 @@ SELECT m.pubkey, m.role = 'owner' AS owner, `+roleSince+` <= now() - @tenure::in
 FROM ingest.community_members m
 LEFT JOIN ingest.identity_providers provider ON provider.community_id = @community
 WHERE m.community_id = @community AND `+access.ModeratorRole("m.role")+` AND m.pubkey <> @target
-    AND `+access.OwnerOf("@community", "m.pubkey")+` IS NULL
+    AND `+access.OwnerOf("@community", "m.pubkey")+` IS NULL AND NOT `+access.Barred("@community", "m.pubkey")+`
 ORDER BY m.pubkey`, stmt.ScansCommunity("community_members"))
 
 var sqlPendingTransfers = stmt.Query2[tenant.ID, time.Duration, api.PendingTransfer](`

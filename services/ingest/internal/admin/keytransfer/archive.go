@@ -221,7 +221,7 @@ func archiveConsent(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (strin
 	if tx.Actor == target {
 		return "self", nil
 	}
-	switch role, err := tx.Role(ctx, tx.Actor); {
+	switch role, err := tx.ActiveRole(ctx, tx.Actor); {
 	case err != nil:
 		return "", err
 	case role.Moderates():

@@ -24,7 +24,7 @@ import (
 var sqlKeyState = stmt.Query2[tenant.ID, nostr.PubKey, keyState](`
 SELECT i.pubkey IS NOT NULL AS archived, coalesce(i.imported, false) AS imported, i.replaced_by,
     ` + access.OwnerOf("$1", "$2") + ` IS NOT NULL AS agent,
-    ` + access.RoleOf("$1", "$2") + ` AS role,
+    CASE WHEN ` + access.HasBan("$1", "$2") + ` THEN '' ELSE ` + access.RoleOf("$1", "$2") + ` END AS role,
     ` + access.Banned("$1", "$2") + ` AS banned,
     ` + access.Lapsed("$1", "$2") + ` AS lapsed,
     ` + access.Admitted("$1", "$2") + ` AS admitted

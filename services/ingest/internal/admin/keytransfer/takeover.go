@@ -38,7 +38,7 @@ func (s *Store) takeOver(ctx context.Context, tx *txn.Tx, r *request, old keySta
 		return v, err
 	}
 	k := command.Replacement{Old: r.target, New: r.successor, Takeover: true, Moderator: tx.Actor}
-	if err := channel.ReplaceMember(ctx, tx, k, nil); err != nil {
+	if err := channel.ReplaceMember(ctx, tx, k); err != nil {
 		return policy.Verdict{}, err
 	}
 	if _, err := membership.Kick(ctx, tx, k.Old); err != nil {

@@ -79,7 +79,7 @@ func Transferred(successor nostr.PubKey) policy.Verdict {
 
 // executeTransfer applies a kind 9035 request that has a transfer tag.
 func (s *Store) executeTransfer(ctx context.Context, tx *txn.Tx, r *request) (policy.Verdict, error) {
-	if role, err := tx.Role(ctx, tx.Actor); err != nil || !role.Moderates() {
+	if role, err := tx.ActiveRole(ctx, tx.Actor); err != nil || !role.Moderates() {
 		return moderation.ModeratorsOnly, err
 	}
 	old, err := readKey(ctx, tx, r.target)
@@ -243,7 +243,7 @@ func (s *Store) transfer(
 	if err != nil {
 		return err
 	}
-	if err := channel.ReplaceMember(ctx, tx, k, sanctions.FormerChannels); err != nil {
+	if err := channel.ReplaceMember(ctx, tx, k); err != nil {
 		return err
 	}
 	if err := membership.Inherit(ctx, tx, k.Old, k.New); err != nil {

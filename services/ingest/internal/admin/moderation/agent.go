@@ -36,6 +36,10 @@ func revokeAgent(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (policy.Verd
 		return policy.Verdict{}, err
 	}
 	if owned {
+		// Lifting the ban must not bring a leaked key back into its channels.
+		if err := membership.Remove(ctx, tx, key); err != nil {
+			return policy.Verdict{}, err
+		}
 		err = ban(ctx, tx, &Sanction{Target: key, Reason: revokedReason})
 	}
 	return policy.Response(map[string]any{"banned": owned}), err

@@ -131,7 +131,7 @@ func executeBan(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict, e
 	if v, err := authorizeWithAgents(ctx, tx, s.Target); err != nil || !v.Accepted() {
 		return v, err
 	}
-	if err := suspend(ctx, tx, s); err != nil {
+	if err := ban(ctx, tx, s); err != nil {
 		return policy.Verdict{}, err
 	}
 	return policy.Verdict{}, s.log(ctx, tx, modlog.Ban)
@@ -141,7 +141,7 @@ func executeUnban(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict,
 	if v, err := authorize(ctx, tx, s.Target); err != nil || !v.Accepted() {
 		return v, err
 	}
-	if v, err := unban(ctx, tx, s.Target, ByModerator); err != nil || !v.Accepted() {
+	if v, err := unbanAsModerator(ctx, tx, s.Target); err != nil || !v.Accepted() {
 		return v, err
 	}
 	return policy.Verdict{}, s.log(ctx, tx, modlog.Unban)
@@ -160,7 +160,7 @@ func executeTimeout(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdic
 // executeUntimeout lets any moderator lift any timeout. That includes their own, which may predate
 // their promotion.
 func executeUntimeout(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict, error) {
-	if role, err := tx.Role(ctx, tx.Actor); err != nil || !role.Moderates() {
+	if role, err := tx.ActiveRole(ctx, tx.Actor); err != nil || !role.Moderates() {
 		return ModeratorsOnly, err
 	}
 	if err := tx.Run(ctx, "lift timeout", sqlUntimeout(tx.Community, s.Target)); err != nil {

@@ -155,7 +155,7 @@ func asError(v policy.Verdict, err error) error {
 	return err
 }
 
-// BanPubKey permanently bans a user and removes the user from the community and its channels.
+// BanPubKey permanently bans a user.
 func BanPubKey(pubkey nostr.PubKey) Change {
 	return Change{
 		entry:  modlog.Entry{Action: modlog.Ban, PubKey: pubkey[:]},
@@ -168,12 +168,12 @@ func BanPubKey(pubkey nostr.PubKey) Change {
 			if err := asError(authorizeWithAgents(ctx, tx.Tx, target)); err != nil {
 				return err
 			}
-			return suspend(ctx, tx.Tx, &Sanction{Target: target, Reason: tx.reason})
+			return ban(ctx, tx.Tx, &Sanction{Target: target, Reason: tx.reason})
 		},
 	}
 }
 
-// UnbanPubKey lifts a user's ban, and restores the memberships that it ended.
+// UnbanPubKey lifts a user's ban.
 func UnbanPubKey(pubkey nostr.PubKey) Change {
 	return Change{
 		entry:  modlog.Entry{Action: modlog.Unban, PubKey: pubkey[:]},
@@ -183,7 +183,7 @@ func UnbanPubKey(pubkey nostr.PubKey) Change {
 			if err != nil {
 				return err
 			}
-			return asError(unban(ctx, tx.Tx, target, ByModerator))
+			return asError(unbanAsModerator(ctx, tx.Tx, target))
 		},
 	}
 }
@@ -195,7 +195,7 @@ func AllowPubKey(pubkey nostr.PubKey) Change {
 		entry:  modlog.Entry{Action: modlog.Allow, PubKey: pubkey[:]},
 		action: audit.UserAllowed, object: audit.User(pubkey),
 		apply: func(ctx context.Context, tx *changeTx) error {
-			if err := asError(unban(ctx, tx.Tx, pubkey, ByModerator)); err != nil {
+			if err := asError(unbanAsModerator(ctx, tx.Tx, pubkey)); err != nil {
 				return err
 			}
 			role, err := tx.Role(ctx, pubkey)

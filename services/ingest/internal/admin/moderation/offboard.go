@@ -19,7 +19,7 @@ import (
 type Authority int
 
 const (
-	// ByModerator marks a ban that any moderator can lift.
+	// ByModerator marks a ban that a moderator with a higher role can lift.
 	ByModerator Authority = iota
 	// ByOperator marks a ban that only Reinstate lifts.
 	ByOperator
@@ -59,7 +59,7 @@ func Ban(ctx context.Context, tx *txn.Tx, key nostr.PubKey, reason string, by Au
 			s.Until = earlier.Until
 		}
 	}
-	if err := suspend(ctx, tx, s); err != nil {
+	if err := ban(ctx, tx, s); err != nil {
 		return err
 	}
 	if err := revokeAgents(ctx, tx); err != nil {
@@ -71,6 +71,10 @@ func Ban(ctx context.Context, tx *txn.Tx, key nostr.PubKey, reason string, by Au
 // Reactivate leaves a key's ban as it would be without the deactivation, and reports whether that lifted the ban.
 // For example, a moderator's ban for a week stays until that week is over.
 func Reactivate(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (lifted bool, err error) {
+	// The ban has missed what other services stored while it committed.
+	if err := membership.RevokeDelegations(ctx, tx, key); err != nil {
+		return false, err
+	}
 	expired, err := sqlResumeExpiry(tx.Community, key).One(ctx, tx.Conn)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		return false, fmt.Errorf("resume expiry of ban: %w", err)
@@ -78,17 +82,13 @@ func Reactivate(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (lifted bool,
 	if !expired {
 		return false, nil
 	}
-	// The ban has missed what other services stored while it committed.
-	if err := membership.RevokeDelegations(ctx, tx, key); err != nil {
-		return false, err
-	}
 	if err := liftBans(ctx, tx, sqlUnbanPubKey(tx.Community, key)); err != nil {
 		return false, err
 	}
 	return true, modlog.Append(ctx, tx, modlog.Entry{Action: modlog.Unban, PubKey: key[:]})
 }
 
-// Reinstate lifts the key's own ban for the operator, restores its memberships, and reports whether it had a ban.
+// Reinstate lifts the key's own ban for the operator, and reports whether it had a ban.
 // It authorizes nobody, but returns a *txn.RejectedError if the key's account is deactivated.
 func Reinstate(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (bool, error) {
 	sanctions, err := SanctionsOf(ctx, tx.Reader, key)

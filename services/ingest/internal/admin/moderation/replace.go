@@ -19,8 +19,7 @@ SELECT b.pubkey IS NOT NULL AND coalesce(b.expires_at > now(), true) AS banned, 
     coalesce(extract(epoch FROM coalesce(b.expires_at, b.postponed_expiry))::bigint, 0) AS until,
     b.by_operator IS TRUE AS by_operator,
     EXISTS (SELECT FROM ingest.timeouts t WHERE t.community_id = $1 AND t.pubkey = $2
-        AND t.expires_at > now()) AS timed_out,
-    ARRAY(SELECT q.id FROM jsonb_to_recordset(b.former_channels) AS q (id bigint)) AS former_channels
+        AND t.expires_at > now()) AS timed_out
 FROM (SELECT) AS one
 LEFT JOIN ingest.banned_pubkeys b ON b.community_id = $1 AND b.pubkey = $2`)
 
@@ -36,13 +35,11 @@ WITH ban AS (
     ON CONFLICT (community_id, pubkey) DO UPDATE SET expires_at = greatest(t.expires_at, excluded.expires_at)
 )
 INSERT INTO ingest.banned_pubkeys AS b (community_id, pubkey, reason, decided_by, decided_at, expires_at,
-    postponed_expiry, by_operator, former_role, former_channels, former_groups)
+    postponed_expiry, by_operator)
 SELECT $1, $3, reason, decided_by, decided_at, expires_at,
-    postponed_expiry, by_operator, former_role, former_channels, former_groups FROM ban
+    postponed_expiry, by_operator FROM ban
 ON CONFLICT (community_id, pubkey) DO UPDATE SET reason = excluded.reason, expires_at = excluded.expires_at,
-    postponed_expiry = excluded.postponed_expiry, by_operator = excluded.by_operator,
-    former_role = excluded.former_role, former_channels = excluded.former_channels,
-    former_groups = excluded.former_groups
+    postponed_expiry = excluded.postponed_expiry, by_operator = excluded.by_operator
 WHERE NOT b.by_operator`)
 
 var sqlDisown = stmt.Exec3[tenant.ID, nostr.PubKey, string](`
@@ -62,8 +59,6 @@ type Sanctions struct {
 	Until int64
 	// ByOperator is true if only the operator can lift the ban.
 	ByOperator bool
-	// FormerChannels holds the database keys of the channels that the end of the ban restores.
-	FormerChannels []int64
 }
 
 // Any reports whether the key is banned or timed out.
@@ -90,16 +85,15 @@ func Outranks(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (bool, error
 	return v.Accepted(), err
 }
 
-// Move moves s, the sanctions of a replaced key, to its replacement. A ban removes the replacement
-// from the community, and its end restores what the old key had.
+// Move moves s, the sanctions of a replaced key, to its replacement.
 func (s Sanctions) Move(ctx context.Context, tx *txn.Tx, k command.Replacement) error {
-	if s.Banned {
-		tx.Revoke(k.New)
-		if err := membership.Remove(ctx, tx, k.New); err != nil {
-			return err
-		}
+	if err := tx.Run(ctx, "move sanctions", sqlMoveSanctions(tx.Community, k.Old, k.New)); err != nil || !s.Banned {
+		return err
 	}
-	return tx.Run(ctx, "move sanctions", sqlMoveSanctions(tx.Community, k.Old, k.New))
+	if err := cutOff(ctx, tx, k.New); err != nil {
+		return err
+	}
+	return membership.Relist(ctx, tx, k.New)
 }
 
 // sanctionFunc executes a sanction command.

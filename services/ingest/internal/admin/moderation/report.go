@@ -152,7 +152,7 @@ func parseResolveReport(ve *policy.ValidatedEvent) (*ResolveReport, policy.Verdi
 }
 
 func resolveReport(ctx context.Context, tx *txn.Tx, r *ResolveReport) (policy.Verdict, error) {
-	actor, err := tx.Role(ctx, tx.Actor)
+	actor, err := tx.ActiveRole(ctx, tx.Actor)
 	switch {
 	case err != nil:
 		return policy.Verdict{}, err
@@ -239,7 +239,7 @@ func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target
 		return policy.Verdict{}, timeOut(ctx, tx, s)
 	case ReportBan:
 		tx.Audit(audit.UserBanned, sanctionObject(tx, s))
-		return policy.Verdict{}, suspend(ctx, tx, s)
+		return policy.Verdict{}, ban(ctx, tx, s)
 	case ReportDelete, ReportDismiss, ReportEscalate:
 	}
 	return policy.Verdict{}, fmt.Errorf("apply the action %q to a user", r.Action)

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -47,9 +48,13 @@ SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = exc
     by_operator = excluded.by_operator, expires_at = excluded.expires_at, postponed_expiry = excluded.postponed_expiry
 WHERE excluded.by_operator OR NOT b.by_operator`)
 
-var sqlUnbanPubKey = stmt.Query2[tenant.ID, nostr.PubKey, liftedBan](`
+var sqlUnbanPubKey = stmt.Query2[tenant.ID, nostr.PubKey, nostr.PubKey](`
 DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2
-RETURNING pubkey, former_role AS role, former_channels AS channels, former_groups AS groups`)
+RETURNING pubkey`)
+
+var sqlWithdrawApprovals = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM ingest.transfer_approvals WHERE community_id = $1 AND approver = $2`,
+	stmt.ScansCommunity("transfer_approvals"))
 
 // sqlIsDeactivated ignores the accounts of a provider that has been removed, which cannot reactivate them.
 var sqlIsDeactivated = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
@@ -78,12 +83,12 @@ SELECT community_id FROM (
     WHERE public.by_deadline(expires_at) AND expires_at <= (SELECT public.confirmed_now()) OFFSET 0
 ) AS due GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`, stmt.Uses("banned_pubkeys_expiry"))
 
-// The limit keeps the events about the restored members within one bus message.
-var sqlDeleteExpiredBans = stmt.Query1[tenant.ID, liftedBan](`
+// The limit keeps the events about the returning members within one bus message.
+var sqlDeleteExpiredBans = stmt.Query1[tenant.ID, nostr.PubKey](`
 DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = ANY (ARRAY(
     SELECT pubkey FROM ingest.banned_pubkeys WHERE community_id = $1
-        AND expires_at <= (SELECT public.confirmed_now()) LIMIT 100))
-RETURNING pubkey, former_role AS role, former_channels AS channels, former_groups AS groups`,
+        AND expires_at <= (SELECT public.confirmed_now()) LIMIT 50))
+RETURNING pubkey`,
 	stmt.ScansCommunity("banned_pubkeys"))
 
 var sqlPruneTimeouts = stmt.Exec2[clock.Time, int](`
@@ -148,19 +153,16 @@ func authorizeWithAgents(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (
 	case err != nil:
 		return v, fmt.Errorf("read agent roles: %w", err)
 	}
-	actor, err := tx.Role(ctx, tx.Actor)
+	actor, err := tx.ActiveRole(ctx, tx.Actor)
 	return authorizeRoles(actor, agent), err
 }
 
-// ban removes the target from the community and its channels, and denies it access.
+// ban denies the target access, and revokes its delegations. Its memberships and roles stay (ADR 201).
 func ban(ctx context.Context, tx *txn.Tx, s *Sanction) error {
-	if err := membership.Remove(ctx, tx, s.Target); err != nil {
+	if err := cutOff(ctx, tx, s.Target); err != nil {
 		return err
 	}
-	if err := membership.RevokeDelegations(ctx, tx, s.Target); err != nil {
-		return err
-	}
-	wasBanned, err := tx.IsBanned(ctx, s.Target)
+	earlier, err := SanctionsOf(ctx, tx.Reader, s.Target)
 	if err != nil {
 		return err
 	}
@@ -175,11 +177,38 @@ func ban(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	if _, err := sqlBanPubKey(args).Exec(ctx, tx.Conn); err != nil {
 		return fmt.Errorf("store ban: %w", err)
 	}
-	tx.Revoke(s.Target)
-	if wasBanned {
+	if earlier.Banned {
 		return nil
 	}
-	return tx.BumpACL(ctx, s.Target)
+	if err := tx.BumpACL(ctx, s.Target); err != nil {
+		return err
+	}
+	return membership.Relist(ctx, tx, s.Target)
+}
+
+// cutOff closes the connections of a key that is being banned, and ends all that must not outlast the ban.
+func cutOff(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
+	if err := membership.RevokeWithAgents(ctx, tx, key); err != nil {
+		return err
+	}
+	if err := membership.RevokeDelegations(ctx, tx, key); err != nil {
+		return err
+	}
+	return tx.Run(ctx, "withdraw approvals", sqlWithdrawApprovals(tx.Community, key))
+}
+
+// unbanAsModerator is unban for tx.Actor, who can lift only a ban that they could impose.
+func unbanAsModerator(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) (policy.Verdict, error) {
+	sanctions, err := SanctionsOf(ctx, tx.Reader, pubkey)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if sanctions.Banned {
+		if v, err := authorizeWithAgents(ctx, tx, pubkey); err != nil || !v.Accepted() && v != RelayProtected {
+			return v, err
+		}
+	}
+	return unban(ctx, tx, pubkey, ByModerator)
 }
 
 // unban lifts a ban, unless the provider has deactivated the key's account. Only the operator lifts the operator's ban.
@@ -195,12 +224,32 @@ func unban(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, by Authority) (
 		if sanctions.ByOperator && by != ByOperator {
 			return OperatorsBan, nil
 		}
-		// The ban has missed what other services stored while it committed. Version 0.5.0 revoked less, too.
+		// The ban has missed what other services stored while it committed.
 		if err := membership.RevokeDelegations(ctx, tx, pubkey); err != nil {
 			return policy.Verdict{}, err
 		}
 	}
 	return policy.Verdict{}, liftBans(ctx, tx, sqlUnbanPubKey(tx.Community, pubkey))
+}
+
+// liftBans runs a statement that deletes bans and returns their keys, and announces the keys' return.
+func liftBans(ctx context.Context, tx *txn.Tx, lift *stmt.Rows[nostr.PubKey]) error {
+	lifted, err := lift.All(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("lift ban: %w", err)
+	}
+	for _, key := range lifted {
+		if err := tx.BumpACL(ctx, key); err != nil {
+			return err
+		}
+		if err := groups.Resume(ctx, tx, key); err != nil {
+			return err
+		}
+		if err := membership.Relist(ctx, tx, key); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // timeOut denies the target write access.
@@ -211,8 +260,7 @@ func timeOut(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	}))
 }
 
-// ExpireBans deletes expired bans in up to limit communities and restores the memberships that
-// they ended. It returns the number of communities.
+// ExpireBans deletes expired bans in up to limit communities, and returns the number of communities.
 func (s *Store) ExpireBans(ctx context.Context, limit int) (int, error) {
 	communities, err := sqlExpiredBans(limit).All(ctx, s.db.Pool)
 	if err != nil {

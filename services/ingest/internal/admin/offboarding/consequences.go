@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -46,17 +44,17 @@ var sqlDescribe = stmt.Query2[tenant.ID, nostr.PubKey, api.OffboardedKey](`
 SELECT $2::bytea AS pubkey, `+nameOf("$1", "$2")+` AS name, `+access.RoleOf("$1", "$2")+` AS role`,
 	stmt.Uses("names_pkey"))
 
-// sqlAdmitted includes the keys that will be members again when a temporary ban expires.
+// sqlAdmitted includes the keys whose ban is temporary.
 var sqlAdmitted = stmt.Query[consequenceArgs, api.OffboardedKey](withLeavers+`
-SELECT k.pubkey, `+nameOf("@community", "k.pubkey")+` AS name, coalesce(m.role, '') AS role
+SELECT k.pubkey, `+nameOf("@community", "k.pubkey")+` AS name, m.role
 FROM (
     SELECT DISTINCT `+access.CurrentKey("@community", "a.pubkey")+` AS pubkey FROM leavers l CROSS JOIN LATERAL (
         SELECT pubkey FROM ingest.admissions WHERE community_id = @community AND sponsor = l.pubkey OFFSET 0) AS a
     OFFSET 0
 ) AS k
-LEFT JOIN ingest.community_members_by_pubkey(@community, k.pubkey) AS m ON true
-WHERE k.pubkey <> ALL (`+leaverKeys+`) AND (m.role IS NOT NULL OR EXISTS (
-    SELECT FROM ingest.banned_pubkeys_by_pubkey(@community, k.pubkey) AS b WHERE b.expires_at IS NOT NULL))
+CROSS JOIN ingest.community_members_by_pubkey(@community, k.pubkey) AS m
+WHERE k.pubkey <> ALL (`+leaverKeys+`) AND NOT EXISTS (
+    SELECT FROM ingest.banned_pubkeys_by_pubkey(@community, k.pubkey) AS b WHERE b.expires_at IS NULL)
 ORDER BY (`+access.ModeratorRole("m.role")+`) IS TRUE DESC, m.added_at DESC, k.pubkey LIMIT @limit`,
 	stmt.Uses("admissions_pkey", "agents_owner", "names_pkey"), stmt.ScansCommunity("archived_identities"))
 
@@ -70,7 +68,7 @@ type orphanRow struct {
 }
 
 // sqlOrphans returns what the leavers own, except in channels that @viewer cannot see. Of their channels, it
-// returns those that have no other owner.
+// returns those that have no other owner with access.
 var sqlOrphans = stmt.Query[orphanArgs, orphanRow](withLeavers+`, owned (type, id, name, channel_id) AS MATERIALIZED (
     SELECT 'agent', encode(a.pubkey, 'hex'),
         coalesce((SELECT h.name FROM ingest.hosted_agents_by_pubkey(@community, a.pubkey) AS h),
@@ -83,7 +81,7 @@ var sqlOrphans = stmt.Query[orphanArgs, orphanRow](withLeavers+`, owned (type, i
     WHERE m.role = 'owner' AND NOT EXISTS (SELECT FROM ingest.channel_members o
         WHERE o.community_id + 0 = @community AND o.channel_id + 0 = m.channel_id
             AND ingest.list_position(o.role, o.added_at, o.pubkey) < '\x01' AND o.pubkey <> ALL (`+leaverKeys+`)
-        OFFSET 0)
+            AND NOT `+access.Barred("@community", "o.pubkey")+` OFFSET 0)
     UNION
     SELECT 'repository', r.name, r.name, r.channel_id FROM leavers l CROSS JOIN LATERAL (
         SELECT * FROM media.repositories WHERE owner = l.pubkey AND community_id = @community OFFSET 0) AS r
@@ -105,21 +103,8 @@ ORDER BY 1, 3, 2 LIMIT @limit`,
 	stmt.Uses("agents_owner", "channel_members_order", "channel_members_pubkey", "names_pkey", "repositories_owner"),
 	stmt.ScansCommunity("archived_identities", "definitions", "webhooks"))
 
-type successorRow struct {
-	PubKey nostr.PubKey
-	Name   string
-}
-
-// sqlSuccessor returns the longest-serving owner of the channel with the h value $2, or no row.
-var sqlSuccessor = stmt.Query2[tenant.ID, string, successorRow](`
-SELECT m.pubkey, `+nameOf("$1", "m.pubkey")+` AS name FROM ingest.channel_members m
-WHERE m.community_id + 0 = $1 AND m.channel_id + 0 = (SELECT id FROM ingest.channels_by_h($1, $2))
-    AND ingest.list_position(m.role, m.added_at, m.pubkey) < '\x01'
-ORDER BY ingest.list_position(m.role, m.added_at, m.pubkey) LIMIT 1`,
-	stmt.Uses("channel_members_order", "names_pkey"))
-
 // consequences describes, for r.Actor, what offboarding people will do. It must precede the offboarding, which
-// changes who owns and who sees a channel.
+// revokes their agents.
 func consequences(ctx context.Context, r txn.Reader, people []nostr.PubKey) (out api.Offboarding, err error) {
 	for _, kind := range delegation.Kinds() {
 		out.Revoked = append(out.Revoked, kind.Name)
@@ -147,22 +132,4 @@ func consequences(ctx context.Context, r txn.Reader, people []nostr.PubKey) (out
 		out.Orphans = append(out.Orphans, api.Orphan{Type: o.Type, ID: o.ID, Name: o.Name, ChannelName: o.ChannelName})
 	}
 	return out, nil
-}
-
-// addSuccessors names the new owners of the channels among orphans. It must follow the offboarding.
-func addSuccessors(ctx context.Context, r txn.Reader, orphans []api.Orphan) error {
-	b := &pgx.Batch{}
-	for i, o := range orphans {
-		if o.Type == "channel" {
-			sqlSuccessor(r.Community, o.ID).QueueEach(b, func(row successorRow) error {
-				orphans[i].Successor = row.PubKey
-				orphans[i].SuccessorName = row.Name
-				return nil
-			})
-		}
-	}
-	if err := r.Conn.SendBatch(ctx, b).Close(); err != nil {
-		return fmt.Errorf("find successors: %w", err)
-	}
-	return nil
 }

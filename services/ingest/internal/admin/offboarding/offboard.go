@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
@@ -40,9 +39,6 @@ func Offboard(ctx context.Context, tx *txn.Tx, key nostr.PubKey, reason string, 
 		err = account.EndLease(ctx, tx, p, account.Offboarded)
 	}
 	if err != nil && !errors.Is(err, account.ErrNotFound) {
-		return err
-	}
-	if err := account.FollowOwnership(ctx, tx, key, role, ""); err != nil {
 		return err
 	}
 	if err := delegation.RevokeAgents(ctx, tx, key); err != nil {
@@ -80,33 +76,13 @@ func Leave(ctx context.Context, tx *txn.Tx, reason string) error {
 
 // FollowAccount offboards a person whose account has been deactivated, and lets a reactivated person return. A
 // reactivation lifts no ban but the one that the deactivation imposed. Pass it to account.Store.OnActivation.
-//
-// Any owner can make a SCIM token, and only the operator may offboard an owner. So a deactivated owner keeps their
-// role, channels and agents. The deactivation has ended their lease, which denies access to them and their agents.
 func FollowAccount(ctx context.Context, tx *txn.Tx, p account.Person) error {
 	current, err := tx.CurrentKey(ctx, p.PubKey)
 	if err != nil || current != p.PubKey { // the account was a thief's, and was unlinked from the person's new key
 		return err
 	}
-	sanctions, err := moderation.SanctionsOf(ctx, tx.Reader, p.PubKey)
-	if err != nil {
-		return err
-	}
-	role, err := tx.Role(ctx, p.PubKey)
-	if err != nil {
-		return err
-	}
-	if !sanctions.Banned && (role == access.RoleOwner || p.Active && role != "") {
-		return membership.RevokeDelegations(ctx, tx, p.PubKey)
-	}
-	// Version 0.5.0 deactivated people without offboarding them.
-	if role != access.RoleOwner && (!p.Active || !sanctions.Banned) {
-		if err := Offboard(ctx, tx, p.PubKey, deactivatedReason, moderation.ByProvider); err != nil {
-			return err
-		}
-	}
 	if !p.Active {
-		return nil
+		return Offboard(ctx, tx, p.PubKey, deactivatedReason, moderation.ByProvider)
 	}
 	lifted, err := moderation.Reactivate(ctx, tx, p.PubKey)
 	if lifted {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
@@ -25,7 +26,8 @@ type operatorKeyRow struct{ Recorded, Founder nostr.PubKey }
 // The founder is the owner who was added in the transaction that created the community.
 var sqlOperatorKey = stmt.Query1[tenant.ID, operatorKeyRow](`
 SELECT c.operator_key AS recorded, (SELECT m.pubkey FROM ingest.community_members m
-    WHERE m.community_id = $1 AND m.role = 'owner' AND m.added_at = c.created_at LIMIT 1) AS founder
+    WHERE m.community_id = $1 AND m.role = 'owner' AND m.added_at = c.created_at
+        AND NOT `+access.HasBan("$1", "m.pubkey")+` LIMIT 1) AS founder
 FROM ingest.communities c WHERE c.id = $1`, stmt.Uses("community_members_owners"))
 
 var sqlSetOperatorKey = stmt.Exec2[tenant.ID, nostr.PubKey](`
@@ -68,7 +70,7 @@ func followOperatorKey(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (out a
 // handOver gives key the role, channels and agents of old, and removes old. It returns old, or the zero key if
 // old had no role. It deletes no channel and bans no key, because the key's file may be missing by mistake (P20).
 func handOver(ctx context.Context, tx *txn.Tx, old, key nostr.PubKey) (removed nostr.PubKey, err error) {
-	role, err := tx.Role(ctx, old)
+	role, err := tx.ActiveRole(ctx, old)
 	if err != nil || role == "" {
 		return removed, err
 	}
@@ -82,7 +84,7 @@ func handOver(ctx context.Context, tx *txn.Tx, old, key nostr.PubKey) (removed n
 	if err != nil {
 		return removed, err
 	}
-	if err := channel.ReplaceMember(ctx, tx, command.Replacement{Old: old, New: key, Takeover: true}, nil); err != nil {
+	if err := channel.ReplaceMember(ctx, tx, command.Replacement{Old: old, New: key, Takeover: true}); err != nil {
 		return removed, err
 	}
 	if err := membership.Inherit(ctx, tx, old, key); err != nil {

@@ -41,6 +41,9 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	httpapi.Handle(m, api.OffboardMember, s.offboardMember)
 	httpapi.Handle(m, api.ReinstateMember, s.reinstateMember)
 	httpapi.Handle(m, api.SetOperatorKey, s.setOperatorKey)
+	httpapi.Handle(m, api.ListOwnerlessChannels, s.listOwnerless)
+	httpapi.Handle(m, api.AppointChannelOwner, s.appointOwner)
+	httpapi.Handle(m, api.DeleteOwnerlessChannel, s.deleteOwnerless)
 }
 
 func (s *Server) offboard(
@@ -106,8 +109,8 @@ func offboardAll(
 			return out, err
 		}
 	}
-	if err := addSuccessors(ctx, tx.Reader, out.Orphans); err != nil || !in.DryRun {
-		return out, err
+	if !in.DryRun {
+		return out, nil
 	}
 	return out, errDryRun
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
-	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 )
 
@@ -25,8 +24,6 @@ const (
 	scanPage = 500
 	// scanKeys is the maximum number of keys that share a pass. A query can read scanPage tags for each.
 	scanKeys = 200
-	// outputPage is the number of turns whose output one statement deletes.
-	outputPage = 500
 )
 
 // personFields lists the relay-signed records that can repeat a person's words. The value is the field of the
@@ -51,14 +48,12 @@ type scan struct {
 	Community tenant.ID
 	Ord       int64
 	Keys      [][]byte
-	// OutputBefore, if set, makes the pass also delete the output of the turns that began up to that time.
-	OutputBefore *time.Time
 }
 
 // sqlScans returns the most advanced pass of up to $1 communities. The keys that are erased during a pass share the
 // next one, so up to $2 erasures delay another by one pass at most.
 var sqlScans = stmt.Query2[int, int, scan](`
-SELECT community_id AS community, ord, (array_agg(pubkey))[:$2] AS keys, max(output_before) AS output_before FROM (
+SELECT community_id AS community, ord, (array_agg(pubkey))[:$2] AS keys FROM (
     SELECT *, max(ord) OVER (PARTITION BY community_id) AS furthest FROM ingest.erasures) AS e
 WHERE ord = furthest GROUP BY community_id, ord LIMIT $1`, stmt.Scans("erasures"))
 
@@ -104,10 +99,7 @@ const whereScan = ` WHERE community_id = @community AND pubkey = ANY (@keys::byt
 var sqlAdvance = stmt.Exec[advanceArgs](`UPDATE ingest.erasures SET ord = @next`+whereScan,
 	stmt.ScansCommunity("erasures"))
 
-// sqlFinish keeps a key whose erasure has been repeated since the pass was read.
-var sqlFinish = stmt.Exec[scan](`
-DELETE FROM ingest.erasures`+whereScan+` AND (output_before IS NULL OR output_before <= @output_before)`,
-	stmt.ScansCommunity("erasures"), stmt.WallClock("the time is that of the request"))
+var sqlFinish = stmt.Exec[scan](`DELETE FROM ingest.erasures`+whereScan, stmt.ScansCommunity("erasures"))
 
 // SweepCopies searches one page of events in each of up to limit communities, and erases the relay-signed copies
 // of what erased people wrote. It pauses after each page, and returns the number of communities, so 0 means that no
@@ -134,7 +126,8 @@ func (s *Server) sweepPage(ctx context.Context, pass scan) error {
 		return err
 	}
 	if next == pass.Ord {
-		return s.finish(ctx, pass)
+		_, err = sqlFinish(pass).Exec(ctx, s.DB.Pool)
+		return err
 	}
 	advance := sqlAdvance(advanceArgs{scan: pass, Next: next})
 	if len(copies) > 0 {
@@ -142,18 +135,6 @@ func (s *Server) sweepPage(ctx context.Context, pass scan) error {
 		return err
 	}
 	_, err = advance.Exec(ctx, s.DB.Pool)
-	return err
-}
-
-// finish deletes one page of turns' output, or the pass itself if no output remains.
-func (s *Server) finish(ctx context.Context, pass scan) error {
-	if pass.OutputBefore != nil {
-		found, err := agents.DeleteOutput(ctx, s.DB.Pool, pass.Community, *pass.OutputBefore, outputPage)
-		if err != nil || found > 0 {
-			return err
-		}
-	}
-	_, err := sqlFinish(pass).Exec(ctx, s.DB.Pool)
 	return err
 }
 

@@ -31,16 +31,13 @@ const banReason = "erased"
 var sqlUnderHold = stmt.Query1[tenant.ID, bool](`SELECT legal_hold FROM ingest.communities WHERE id = $1`)
 
 // sqlEraseKey deletes what outlasts a request to vanish from key $2, and starts the search for copies. The name
-// would otherwise be shown until the sweep reaches the profile. A tombstone of an address holds its d tag. If $3
-// is true, the search also deletes the output of the turns that have begun until now.
-var sqlEraseKey = stmt.Exec3[tenant.ID, nostr.PubKey, bool](`
+// would otherwise be shown until the sweep reaches the profile. A tombstone of an address holds its d tag.
+var sqlEraseKey = stmt.Exec2[tenant.ID, nostr.PubKey](`
 WITH names AS (DELETE FROM ingest.names WHERE community_id = $1 AND pubkey = $2),
 tombstones AS (DELETE FROM ingest.address_tombstones WHERE community_id = $1 AND pubkey = $2),
 author AS (UPDATE ingest.archived_identities SET email_hash = NULL WHERE community_id = $1 AND pubkey = $2)
-INSERT INTO ingest.erasures AS e (community_id, pubkey, output_before)
-VALUES ($1, $2, CASE WHEN $3 THEN clock_timestamp() END)
-ON CONFLICT (community_id, pubkey) DO UPDATE
-SET ord = excluded.ord, output_before = coalesce(excluded.output_before, e.output_before)`,
+INSERT INTO ingest.erasures (community_id, pubkey) VALUES ($1, $2)
+ON CONFLICT (community_id, pubkey) DO UPDATE SET ord = excluded.ord`,
 	stmt.Uses("names_pkey"), stmt.ScansCommunity("address_tombstones"))
 
 type describeArgs struct {
@@ -136,7 +133,7 @@ func (s *Server) erasePerson(ctx context.Context, c httpapi.Caller, in api.Perso
 		if err := offboarding.Offboard(ctx, tx, keys[0], banReason, moderation.ByOperator); err != nil {
 			return err
 		}
-		return s.erase(ctx, tx, keys, true) // any turn may have read the person's messages
+		return s.erase(ctx, tx, keys)
 	})
 	return api.Empty{}, err
 }
@@ -154,16 +151,14 @@ func (s *Server) deleteAccount(ctx context.Context, c httpapi.Caller, _ api.Empt
 		if err := offboarding.Leave(ctx, tx, banReason); err != nil {
 			return err
 		}
-		// A member must not be able to destroy the records of other people's turns, so that output stays until it
-		// expires.
-		return s.erase(ctx, tx, keys, false)
+		return s.erase(ctx, tx, keys)
 	})
 	return api.Empty{}, err
 }
 
 // authorizeDeletion checks that tx.Actor may delete their account. session is empty for a signed request.
 func authorizeDeletion(ctx context.Context, tx *txn.Tx, session string, hasEarlierKeys bool) error {
-	role, err := tx.Role(ctx, tx.Actor)
+	role, err := tx.ActiveRole(ctx, tx.Actor)
 	if err != nil {
 		return err
 	}
@@ -203,10 +198,16 @@ func checkProof(ctx context.Context, tx *txn.Tx, session string, hasEarlierKeys 
 	return nil
 }
 
-// erase starts to delete the data of an offboarded person, whose current key is keys[0]. withOutput includes the
-// output of all turns. It is idempotent.
-func (s *Server) erase(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey, withOutput bool) error {
-	// The ban would remember the person's channels, and lifting it would put an erased key back into them.
+// erase starts to delete the data of an offboarded person, whose current key is keys[0]. It is idempotent.
+func (s *Server) erase(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) error {
+	role, err := tx.Role(ctx, keys[0])
+	if err != nil {
+		return err
+	}
+	if err := account.FollowOwnership(ctx, tx, keys[0], role, ""); err != nil {
+		return err
+	}
+	// Lifting the ban must not let an erased key back into its channels.
 	if err := membership.Remove(ctx, tx, keys[0]); err != nil {
 		return err
 	}
@@ -217,7 +218,7 @@ func (s *Server) erase(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey, wit
 		if err := s.DB.Vanish(ctx, tx, key); err != nil {
 			return err
 		}
-		if err := tx.Run(ctx, "erase key", sqlEraseKey(tx.Community, key, withOutput)); err != nil {
+		if err := tx.Run(ctx, "erase key", sqlEraseKey(tx.Community, key)); err != nil {
 			return err
 		}
 		tx.Audit(audit.UserErased, audit.User(key))

@@ -30,14 +30,20 @@ import (
 type policyRow struct {
 	Days     int32
 	Channels map[int64]*channelPolicy
+	// Previous is as in channelPolicy.
+	Previous *int32
 }
 
-// sqlPolicy returns the channels that have their own period, and channel $2.
+// previousDays is the period that still applies to a community or a channel, or NULL if its new one has started.
+const previousDays = `CASE WHEN retention_starts_at > (SELECT public.confirmed_now()) THEN previous_retention_days END`
+
+// sqlPolicy returns the channels that have or had their own period, and channel $2.
 var sqlPolicy = stmt.Query2[tenant.ID, string, policyRow](`
-SELECT retention_days AS days, (
-    SELECT json_object_agg(id, json_build_object('H', h, 'Days', coalesce(retention_days, -1)))
+SELECT retention_days AS days, `+previousDays+` AS previous, (
+    SELECT json_object_agg(id, json_build_object('H', h, 'Days', coalesce(retention_days, -1),
+        'Previous', `+previousDays+`))
     FROM ingest.channels WHERE community_id = $1 AND public.whole_community(community_id)
-        AND (retention_days IS NOT NULL OR h = $2)) AS channels
+        AND (retention_days IS NOT NULL OR retention_starts_at IS NOT NULL OR h = $2)) AS channels
 FROM ingest.communities WHERE id = $1`, stmt.ScansCommunity("channels"))
 
 var sqlSetChannelPeriod = stmt.Exec3[tenant.ID, string, int32](`
@@ -60,12 +66,15 @@ type policy struct {
 	community tenant.ID
 	now       clock.Time
 	days      int32
+	previous  *int32
 	channels  map[int64]*channelPolicy
 }
 
 type channelPolicy struct {
 	H    string
 	Days int32
+	// Previous is the longer period that applies until Days starts, or nil.
+	Previous *int32
 }
 
 func readPolicy(ctx context.Context, db stmt.DB, community tenant.ID, channel string) (*policy, error) {
@@ -77,7 +86,7 @@ func readPolicy(ctx context.Context, db stmt.DB, community tenant.ID, channel st
 		return nil, fmt.Errorf("read retention policy: %w", err)
 	}
 	now, err := clock.Now(ctx, db)
-	return &policy{community: community, now: now, days: row.Days, channels: row.Channels}, err
+	return &policy{community: community, now: now, days: row.Days, previous: row.Previous, channels: row.Channels}, err
 }
 
 // set changes the period of a channel that was passed to readPolicy, or of the community.
@@ -96,6 +105,20 @@ func (p *policy) set(channel string, days int32) error {
 		}
 	}
 	return fault.New(fault.NotFound, "no channel has this ID")
+}
+
+// postpone replaces the periods that have not started with those that still apply.
+func (p *policy) postpone() {
+	if p.previous != nil {
+		p.days = *p.previous
+	}
+	for id, c := range p.channels {
+		// A channel that now follows the community can have gained a period that is longer than its previous one.
+		days := p.period(id)
+		if c.Previous != nil && days != retention.Forever && (*c.Previous == retention.Forever || *c.Previous > days) {
+			c.Days = *c.Previous
+		}
+	}
 }
 
 // period returns the number of days for which a channel's history is kept. 0 means no channel.

@@ -96,6 +96,7 @@ type Sweep struct {
 	community tenant.ID
 	lease     time.Time
 	renewedAt time.Time
+	repeats   bool // the policy has a period, even if that has not started
 	Deleted   Deleted
 }
 
@@ -142,6 +143,8 @@ func (s *Server) Begin(ctx context.Context) (*Sweep, error) {
 	w.lease = row.RetentionDueAt
 	p, err := readPolicy(ctx, s.DB.Pool, row.ID, "")
 	if err == nil {
+		w.repeats = p.latestCutoff() != never
+		p.postpone()
 		w.findings, err = s.survey(ctx, p, false, w.paced)
 	}
 	return w, err
@@ -155,13 +158,12 @@ func (w *Sweep) Run(ctx context.Context) error {
 	if err := w.deleteExpired(ctx); err != nil && !errors.Is(err, errLeaseLost) {
 		return err
 	}
-	enabled := w.latestCutoff() != never
 	_, err := w.DB.Modify(ctx, w.community, nostr.PubKey{}, func(tx *txn.Tx) error {
 		if w.Deleted != (Deleted{}) {
 			tx.Audit(audit.HistoryExpired, audit.Community().
 				With("events", strconv.FormatInt(w.Deleted.Events, 10)).With("files", strconv.FormatInt(w.Deleted.Files, 10)))
 		}
-		_, err := sqlFinish(w.community, w.lease, enabled).Exec(ctx, tx.Conn)
+		_, err := sqlFinish(w.community, w.lease, w.repeats).Exec(ctx, tx.Conn)
 		return err
 	})
 	return err

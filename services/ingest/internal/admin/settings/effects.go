@@ -7,6 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -20,7 +21,8 @@ var sqlReleaseBlocked = stmt.Exec1[tenant.ID](`SELECT media.release_blocked($1)`
 
 // sqlHasMembers counts the owners who have yet to sign in.
 var sqlHasMembers = stmt.Query1[tenant.ID, bool](`
-SELECT EXISTS (SELECT 1 FROM ingest.community_members WHERE community_id = $1)
+SELECT EXISTS (SELECT FROM ingest.community_members m
+        WHERE community_id = $1 AND NOT `+access.HasBan("$1", "m.pubkey")+`)
     OR EXISTS (SELECT FROM ingest.identity_providers WHERE community_id = $1 AND owner_groups || owner_emails <> '{}')`,
 	stmt.ScansCommunity("community_members"))
 
@@ -35,7 +37,7 @@ DELETE FROM ingest.agents WHERE community_id = $1 AND public.whole_community(com
 // sqlHoldChanged starts the grace period of a hold that has ended.
 var sqlHoldChanged = stmt.Exec1[tenant.ID](`UPDATE ingest.communities SET hold_changed_at = now() WHERE id = $1`)
 
-// The delay gives time to correct a mistake, also if the clock is behind.
+// The trigger ingest.delay_retention decides when a shorter period starts.
 var sqlScheduleSweep = stmt.Exec1[tenant.ID](`
 UPDATE ingest.communities SET retention_due_at = interval '1 hour'
     + greatest(clock_timestamp(), (SELECT c.confirmed_at FROM public.apiary_clock c WHERE c.id = 1))

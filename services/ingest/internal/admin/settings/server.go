@@ -2,10 +2,15 @@ package settings
 
 import (
 	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
@@ -15,6 +20,10 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
+
+var sqlPendingRetention = stmt.Query1[tenant.ID, api.PendingRetention](`
+SELECT extract(epoch FROM retention_starts_at)::bigint AS starts_at, previous_retention_days AS previous_days
+FROM ingest.communities WHERE id = $1 AND retention_starts_at > public.confirmed_now()`)
 
 // Server serves the settings to members and operators. It is safe for concurrent use.
 type Server struct {
@@ -96,7 +105,7 @@ func (s *Server) UpdateAsOperator(ctx context.Context, community tenant.ID, chan
 
 // RoleOf returns api.Owner, api.Moderator or api.Member for r's actor, whose access must be checked.
 func RoleOf(ctx context.Context, r txn.Reader) (api.Caller, error) {
-	switch role, err := r.Role(ctx, r.Actor); {
+	switch role, err := r.ActiveRole(ctx, r.Actor); {
 	case err != nil:
 		return "", err
 	case role == policy.RoleOwner:
@@ -110,6 +119,12 @@ func RoleOf(ctx context.Context, r txn.Reader) (api.Caller, error) {
 func view(ctx context.Context, r txn.Reader, role api.Caller) (v api.SettingsView, err error) {
 	if v.Settings, err = Read(ctx, r); err != nil {
 		return v, err
+	}
+	switch pending, err := sqlPendingRetention(r.Community).One(ctx, r.Conn); {
+	case err == nil:
+		v.PendingRetention = &pending
+	case !errors.Is(err, pgx.ErrNoRows):
+		return v, fmt.Errorf("read pending retention: %w", err)
 	}
 	var parts declared.Parts
 	if role != api.Member {

@@ -27,7 +27,9 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
-var sqlRead = stmt.Query1[tenant.ID, api.Settings](`SELECT to_jsonb(c) FROM ingest.communities c WHERE id = $1`)
+var sqlRead = stmt.Query1[tenant.ID, api.Settings](`
+SELECT to_jsonb(c) || jsonb_build_object('forbid_vanishing', ingest.forbids_vanishing(forbid_vanishing, access))
+FROM ingest.communities c WHERE id = $1`)
 
 // writeColumns sets the columns in both of its lists from the JSON object $2.
 const writeColumns = `
@@ -98,6 +100,9 @@ func prepare(ctx context.Context, tx *txn.Tx, role api.Caller, change *api.Setti
 		if change.Quotas, err = mergeQuotas(*current.Quotas, *change.Quotas); err != nil {
 			return nil, err
 		}
+	}
+	if change.Access != nil && *change.Access != *current.Access {
+		current.ForbidVanishing = nil // its default changes, so a given value must be stored even if it seems the same
 	}
 	columns := keepDifferences(change, &current)
 	return columns, checkLimits(role, change, &current)

@@ -121,6 +121,7 @@ CROSS JOIN LATERAL (
     FROM ingest.channel_members m
     CROSS JOIN ingest.channels_by_id(@community, m.channel_id) AS ch
     WHERE m.community_id = @community AND m.pubkey = a.pubkey AND ch.type <> 'dm'
+        AND `+access.Listed("@community", "a.pubkey")+`
         AND `+access.SeesChannel("@community", "ch", "@user")+`) AS joined
 CROSS JOIN LATERAL (SELECT `+access.OwnerOf("@community", "a.pubkey")+` AS owner,
     `+access.MayPrompt("@community", "a", "@user")+` AS prompts OFFSET 0) AS own
@@ -309,7 +310,7 @@ func describe(ctx context.Context, r txn.Reader, agent *nostr.PubKey, all bool) 
 
 func (s *Server) list(ctx context.Context, c httpapi.Caller, in api.AgentQuery) (out api.AgentList, err error) {
 	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
-		role, err := r.Role(ctx, r.Actor)
+		role, err := r.ActiveRole(ctx, r.Actor)
 		if err != nil {
 			return err
 		}
@@ -407,7 +408,7 @@ func checkRevoker(ctx context.Context, r txn.Reader, agent nostr.PubKey) (nostr.
 	if err != nil {
 		return owner, err
 	}
-	role, err := r.Role(ctx, r.Actor)
+	role, err := r.ActiveRole(ctx, r.Actor)
 	if err != nil {
 		return owner, err
 	}

@@ -87,7 +87,7 @@ ORDER BY d.created_at DESC LIMIT 1`,
 var sqlHosted = stmt.Query3[tenant.ID, []int64, []nostr.PubKey, int](`
 SELECT q.n - 1 FROM unnest($2::bigint[], $3::bytea[]) WITH ORDINALITY AS q (channel_id, pubkey, n)
 WHERE EXISTS (SELECT FROM ingest.hosted_agents_by_pubkey($1, q.pubkey))
-    AND ` + access.InChannel("$1", "q.channel_id", "q.pubkey") + `
+    AND ` + access.InChannel("$1", "q.channel_id", "q.pubkey") + ` AND ` + access.Listed("$1", "q.pubkey") + `
 ORDER BY q.n`)
 
 var profileLink = regexp.MustCompile(`nostr:((?:npub|nprofile)1\w+)`)

@@ -3,8 +3,6 @@ package agents
 import (
 	"context"
 	"errors"
-	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -33,25 +31,6 @@ var sqlHasReply = stmt.Query2[tenant.ID, string, bool](`
 SELECT EXISTS (SELECT FROM ingest.events e
     WHERE e.community_id = $1 AND e.id = (SELECT reply FROM ingest.turns WHERE community_id = $1 AND id = $2)
         AND ` + access.Live("$1", "e", access.DatabaseTime) + `)`)
-
-// sqlDeleteOutput counts the turns that it has found, because it skips a turn that is updated at the same time.
-var sqlDeleteOutput = stmt.Query3[tenant.ID, time.Time, int, int](`
-WITH found AS MATERIALIZED (
-    SELECT ctid FROM ingest.turns
-    WHERE community_id = $1 AND public.whole_community(community_id) AND reply IS NOT NULL AND created_at <= $2 LIMIT $3
-), emptied AS (
-    UPDATE ingest.turns SET progress = '{}', reply = NULL WHERE ctid = ANY (ARRAY(SELECT ctid FROM found)))
-SELECT count(*) FROM found`, stmt.ScansCommunity("turns"), stmt.WallClock("the time is that of the request"))
-
-// DeleteOutput deletes the output of the steps of up to limit finished turns that began no later than before.
-// Their records remain. It returns 0 if no such turn has output. It needs no lock.
-func DeleteOutput(ctx context.Context, db stmt.DB, community tenant.ID, before time.Time, limit int) (int, error) {
-	found, err := sqlDeleteOutput(community, before, limit).One(ctx, db)
-	if err != nil {
-		return 0, fmt.Errorf("delete output of turns: %w", err)
-	}
-	return found, nil
-}
 
 // withholdLostSteps empties t's progress if its thread now has a reader who may not read all that t could. A title
 // or the narration can quote any of that.

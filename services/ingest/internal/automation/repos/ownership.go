@@ -34,7 +34,7 @@ SELECT coalesce(ch.h, '') AS channel,
     ` + access.Moderator("$1", "$3") + ` AS community_admin,
     ` + access.ChannelRole("$1", "r.channel_id", "r.owner") + ` NOT IN ('', 'guest')
     AND NOT ` + access.Guest("$1", "r.owner") + `
-    AND (NOT ` + access.Banned("$1", "r.owner") + ` OR ` + access.Lapsed("$1", "r.owner") + `) AS owner_active
+    AND NOT ` + access.Barred("$1", "r.owner") + ` AS owner_active
 FROM media.repositories r
 LEFT JOIN ingest.channels_by_id($1, r.channel_id) AS ch ON true
 WHERE r.community_id = $1 AND r.name = $2`)

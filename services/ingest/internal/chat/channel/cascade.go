@@ -10,7 +10,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
-	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -32,46 +31,17 @@ WHERE (m.pubkey = ANY ($2) OR (m.pubkey, m.added_by) IN (SELECT pubkey, owner FR
     AND (SELECT c.type FROM ingest.channels c WHERE c.community_id = $1 AND c.id = m.channel_id) <> 'dm'`,
 	stmt.Uses("agents_owner", "channel_members_pubkey"))
 
-// Selects the admins and members m who can inherit channel c. It passes over agents whose owners brought
-// them and are in the channel.
-var selectHeirs = `SELECT m.pubkey ` + membersOf("c.id") + ` AND m.role IN ('admin', 'member')
-        AND NOT EXISTS (SELECT FROM ingest.agents_by_pubkey(@community, m.pubkey) AS a
-            WHERE a.owner = m.added_by AND ` + access.InChannel("@community", "c.id", "a.owner") + `)`
+// sqlListedSeats returns the memberships of users $2, except in conversations.
+var sqlListedSeats = stmt.Query2[tenant.ID, []nostr.PubKey, changedRow](`
+SELECT m.channel_id, m.pubkey, m.role, `+position+` AS position FROM unnest($2::bytea[]) AS q (pubkey)
+CROSS JOIN LATERAL (SELECT * FROM ingest.channel_members WHERE community_id = $1 AND pubkey = q.pubkey OFFSET 0) AS m
+JOIN ingest.channels_by_id($1, m.channel_id) AS c ON c.type <> 'dm'`, stmt.Uses("channel_members_pubkey"))
 
-type ownerlessArgs struct {
-	Community tenant.ID
-	Channels  []int64
-	Leaving   [][]byte
-}
-
-type ownerlessRow struct {
-	ID        int64
-	Abandoned bool
-	Heir      []byte
-}
-
-// For each of channels @channels that has no owner, returns whether it is private and empty, and its
-// next owner, if any. That is the longest-serving admin, or else the longest-serving member, or else a
-// community owner who is not in @leaving.
-//
-// A guest of the community inherits only a private channel, and only if nobody else can. If that channel
-// went to a community owner instead, demoting its members would be a way to get in. An imported author
-// comes last.
-var sqlOwnerless = stmt.Query[ownerlessArgs, ownerlessRow](`
-SELECT c.id, c.visibility = 'private' AND NOT EXISTS (SELECT `+membersOf("c.id")+` OFFSET 0) AS abandoned, coalesce(
-    (`+selectHeirs+` AND NOT `+access.Guest("@community", "m.pubkey")+`
-        AND NOT `+access.Retired("@community", "m.pubkey")+`
-    ORDER BY `+position+` LIMIT 1),
-    (`+selectHeirs+` AND (c.visibility = 'private' OR NOT `+access.Guest("@community", "m.pubkey")+`)
-    ORDER BY `+access.Retired("@community", "m.pubkey")+`, `+access.Guest("@community", "m.pubkey")+`,
-        `+position+` LIMIT 1),
-    (SELECT m.pubkey FROM ingest.community_members m
-    WHERE m.community_id + 0 = @community AND `+position+` < '\x01' AND m.pubkey <> ALL (@leaving::bytea[])
-    ORDER BY m.pubkey LIMIT 1)) AS heir
-FROM unnest(@channels::bigint[]) AS q (id)
-CROSS JOIN ingest.channels_by_id(@community, q.id) AS c
-WHERE NOT EXISTS (SELECT `+ownersOf("c.id")+` OFFSET 0)`,
-	stmt.Uses("channel_members_order", "community_members_order"))
+// sqlBannedMembers omits those whom a linked group has added.
+var sqlBannedMembers = stmt.Query2[tenant.ID, int64, nostr.PubKey](`
+SELECT m.pubkey FROM ingest.channel_members m WHERE m.community_id = $1 AND m.channel_id = $2 AND NOT m.from_group
+    AND NOT `+access.Listed("$1", "m.pubkey")+` AND NOT `+access.Retired("$1", "m.pubkey"),
+	stmt.Uses("channel_members_pkey"))
 
 const (
 	// MaxInlineChannels is the maximum number of channels whose member lists RemoveFromAll signs in
@@ -85,16 +55,14 @@ const (
 // the agents that they brought, and reports whether they were in any. Conversations keep their
 // participants. It requires the community lock and an emit budget of policy.MaxEmitBytes.
 //
-// A channel that loses its last owner passes to a remaining admin or member, or else to a community
-// owner. An empty private channel is deleted, because it would be unreadable and still occupy its
-// ID.
+// Nobody inherits a channel that loses its last owner. See access.StandsIn.
 func RemoveFromAll(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (bool, error) {
 	pubkeys := keyBytes(keys)
 	hs, err := leaveChannels(ctx, tx, pubkeys, pubkeys)
 	if err != nil {
 		return false, err
 	}
-	return len(hs) > 0, emitMemberLists(ctx, tx, hs[:min(len(hs), MaxInlineChannels)])
+	return len(hs) > 0, emitMemberLists(ctx, tx, hs)
 }
 
 // DismissAgents is like RemoveFromAll for agents, but needs no emit budget. Store.SignMemberLists
@@ -123,9 +91,14 @@ func leaveChannels(ctx context.Context, tx *txn.Tx, pubkeys, owners [][]byte) ([
 		return nil, fmt.Errorf("read channel memberships: %w", err)
 	}
 	changes, err := deleteMembers(ctx, tx, seats)
-	if err != nil || len(changes) == 0 {
+	if err != nil {
 		return nil, err
 	}
+	return recordInOrder(ctx, tx, changes)
+}
+
+// recordInOrder calls recordChanges, and returns the h values of the affected channels, oldest first.
+func recordInOrder(ctx context.Context, tx *txn.Tx, changes []changedMember) ([]string, error) {
 	affected, err := recordChanges(ctx, tx, changes)
 	if err != nil {
 		return nil, err
@@ -134,37 +107,31 @@ func leaveChannels(ctx context.Context, tx *txn.Tx, pubkeys, owners [][]byte) ([
 	for _, id := range slices.Sorted(maps.Keys(affected)) {
 		hs = append(hs, affected[id])
 	}
-	// An imported channel may never have had an owner, so it does not matter who left.
-	return hs, settleOwnerless(ctx, tx, affected, pubkeys)
+	return hs, nil
 }
 
-// settleOwnerless gives each of channels that has no owner a new one who is not among leaving. It deletes
-// the empty private ones instead.
-func settleOwnerless(ctx context.Context, tx *txn.Tx, channels map[int64]string, leaving [][]byte) error {
-	args := ownerlessArgs{Community: tx.Community, Channels: slices.Sorted(maps.Keys(channels)), Leaving: leaving}
-	list, err := sqlOwnerless(args).All(ctx, tx.Conn)
-	if err != nil {
-		return fmt.Errorf("find ownerless channels: %w", err)
-	}
-	var heirs []seat
-	for _, c := range list {
-		switch {
-		case c.Abandoned:
-			if err := dropChannel(ctx, tx, c.ID); err != nil {
-				return err
-			}
-			tx.Audit(audit.ChannelDeleted, audit.Channel(channels[c.ID]).With("cause", "abandoned"))
-		case c.Heir != nil:
-			heir := Member{Key: nostr.PubKey(c.Heir), Role: RoleOwner}
-			heirs = append(heirs, seat{c.ID, heir})
-			auditMember(tx, channels[c.ID], heir, "succession")
-		}
-	}
-	changes, err := putMembers(ctx, tx, heirs, true)
+// Relist updates the member lists of the channels of keys, whose ban has begun or ended. Its requirements are
+// those of RemoveFromAll.
+func Relist(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) error {
+	changes, err := collectChanges(ctx, tx, sqlListedSeats(tx.Community, keys))
 	if err != nil {
 		return err
 	}
-	_, err = recordChanges(ctx, tx, changes)
+	hs, err := recordInOrder(ctx, tx, changes)
+	if err != nil {
+		return err
+	}
+	return emitMemberLists(ctx, tx, hs)
+}
+
+// removeBanned removes the banned members of a channel that becomes private. Its member list did not show them
+// to whoever made that choice, so the end of a ban would let an outsider in.
+func removeBanned(ctx context.Context, tx *txn.Tx, ch *Channel) error {
+	banned, err := sqlBannedMembers(tx.Community, ch.ID).All(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("find banned members: %w", err)
+	}
+	_, err = Remove(ctx, tx, ch, "banned", banned...)
 	return err
 }
 
@@ -179,7 +146,7 @@ func emitMemberLists(ctx context.Context, tx *txn.Tx, hs []string) error {
 	for _, earlier := range tx.Effects.Drafts {
 		budget -= len(earlier.Tags)*txn.MemberBytes + 2*eventBytes
 	}
-	for _, h := range hs {
+	for _, h := range hs[:min(len(hs), MaxInlineChannels)] {
 		ch, err := Load(ctx, tx, h, nostr.PubKey{})
 		if err != nil {
 			return err

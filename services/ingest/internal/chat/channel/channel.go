@@ -44,6 +44,8 @@ type rolesRow struct {
 	OwnsOwner     bool
 	OwnsTarget    bool
 	CommunityRole access.Role
+	Banned        bool
+	StandsIn      bool
 }
 
 // sqlRoles returns the roles of actor @actor and target @target, the owner and member counts, whether
@@ -56,10 +58,14 @@ SELECT `+access.ChannelRole("@community", "@channel_id", "@actor")+` AS actor_ro
     coalesce((SELECT member_count FROM ingest.channels WHERE community_id = @community AND id = @channel_id),
         (SELECT count(*) `+membersOf("@channel_id")+`)) AS members,
     EXISTS (SELECT FROM ingest.agents a WHERE a.owner = @actor AND a.community_id = @community AND NOT a.provisional
-        AND `+access.ChannelRole("@community", "@channel_id", "a.pubkey")+` = 'owner')
+        AND `+access.ChannelRole("@community", "@channel_id", "a.pubkey")+` = 'owner'
+        AND NOT `+access.Barred("@community", "a.pubkey")+`)
         AND NOT `+access.Guest("@community", "@actor")+` AS owns_owner,
     `+access.Owns("@community", "@actor", "@target")+` AS owns_target,
-    `+access.RoleOf("@community", "@actor")+` AS community_role`,
+    `+access.RoleOf("@community", "@actor")+` AS community_role,
+    `+access.Barred("@community", "@actor")+` AS banned,
+    (SELECT `+access.StandsIn("@community", "ch", "@actor")+`
+        FROM ingest.channels_by_id(@community, @channel_id) AS ch) IS TRUE AS stands_in`,
 	stmt.Uses("agents_owner", "channel_members_order"))
 
 var sqlBumpACL = stmt.Query2[tenant.ID, int64, uint64](`
@@ -116,7 +122,7 @@ type Channel struct {
 	// ID is the database key.
 	ID       int64
 	Archived bool
-	// ActorRole and TargetRole are empty for non-members.
+	// ActorRole and TargetRole are empty for non-members. ActorRole is also empty during a ban.
 	ActorRole, TargetRole Role
 	// Owners and Members are the counts when the channel was loaded. Members includes owners.
 	Owners, Members int
@@ -132,6 +138,7 @@ type Channel struct {
 	targetCeiling Role
 
 	actor      access.User
+	standsIn   bool
 	aclVersion uint64
 	deadline   *time.Time // when the channel is archived if it stays idle; nil for never
 }
@@ -152,13 +159,16 @@ func Load(ctx context.Context, tx *txn.Tx, h string, target nostr.PubKey) (*Chan
 	var row rolesRow
 	args := rolesArgs{Community: tx.Community, ChannelID: ch.ID, Actor: tx.Actor, Target: target}
 	err = sqlRoles(args).Scan(ctx, tx.Conn, &row)
-	ch.ActorRole = row.ActorRole
+	if !row.Banned {
+		ch.ActorRole = row.ActorRole
+		ch.actor.Role = row.CommunityRole
+	}
+	ch.standsIn = row.StandsIn
 	ch.TargetRole = row.TargetRole
 	ch.Owners = row.Owners
 	ch.Members = row.Members
 	ch.OwnsOwner = row.OwnsOwner
 	ch.OwnsTarget = row.OwnsTarget
-	ch.actor.Role = row.CommunityRole
 	if err != nil {
 		return nil, fmt.Errorf("read channel roles: %w", err)
 	}
@@ -202,9 +212,9 @@ func bumpACL(ctx context.Context, tx *txn.Tx, ch *Channel) error {
 }
 
 // ActingRole returns the role whose powers the actor has. A moderator of the community acts as an
-// owner of every channel that they can see, except conversations (ADR 69).
+// owner of every channel that they can see, except conversations (ADR 69). So does a stand-in (ADR 201).
 func (ch *Channel) ActingRole() Role {
-	if ch.actor.Role.Moderates() && ch.Type != Direct && !ch.Hidden() {
+	if ch.standsIn || ch.actor.Role.Moderates() && ch.Type != Direct && !ch.Hidden() {
 		return RoleOwner
 	}
 	return ch.ActorRole

@@ -353,6 +353,11 @@ func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, e
 	if err := save(ctx, tx, ch); err != nil {
 		return policy.Verdict{}, err
 	}
+	if ch.Private && !before.Private {
+		if err := removeBanned(ctx, tx, ch); err != nil {
+			return policy.Verdict{}, err
+		}
+	}
 	if ch.Private != before.Private || ch.Archived != before.Archived {
 		if err := bumpACL(ctx, tx, ch); err != nil {
 			return policy.Verdict{}, err

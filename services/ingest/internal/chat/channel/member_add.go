@@ -70,6 +70,8 @@ var (
 	JoinDenied = policy.Restricted("channel not found or invite code required").WithCode(errcode.ChannelInviteRequired)
 	// AlreadyMember rejects a join request from a member.
 	AlreadyMember = policy.Verdict{Reason: fault.Exists, Message: "you are already a member of this channel"}
+
+	noAccess = policy.Invalid("target is not a relay member").WithCode(errcode.TargetNotMember)
 )
 
 const (
@@ -147,13 +149,12 @@ func parsePutUser(tag nostr.Tag, role string) (PutUser, policy.Verdict) {
 // add members, except for its guests and those of the community. Nobody grants a role above their
 // own, or above the member role that they could get by joining.
 func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
-	demotes := p.Role != "" && ch.TargetRole.outranks(p.Role)
 	if v := ch.CheckVisible(); !v.Accepted() {
 		return v
 	}
 	actor := ch.ActingRole()
 	switch {
-	case ch.Archived && !demotes:
+	case ch.Archived && !p.demotes(ch):
 		return policy.ChannelArchived
 	case ch.Closed && actor == "":
 		return policy.NotChannelMember
@@ -181,6 +182,8 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 
 // newRole returns the role that the target gets if p changes it.
 func (p *PutUser) newRole(ch *Channel) Role { return cmp.Or(p.Role, ch.capRole(RoleMember)) }
+
+func (p *PutUser) demotes(ch *Channel) bool { return p.Role != "" && ch.TargetRole.outranks(p.Role) }
 
 // changes reports whether p adds the target or gives it another role.
 func (p *PutUser) changes(ch *Channel) bool {
@@ -255,8 +258,16 @@ func authorizePuts(
 				return nil, v, err
 			}
 		}
+		banned := false
+		if ch.TargetRole != "" && !p.demotes(ch) {
+			if banned, err = tx.IsBanned(ctx, p.Target); err != nil {
+				return nil, v, err
+			}
+		}
 		switch v = p.Authorize(ch); {
 		case !v.Accepted():
+		case banned:
+			v = noAccess
 		case !p.changes(ch):
 			continue
 		case ch.TargetRole == "":
@@ -306,7 +317,7 @@ func AuthorizeInvitee(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (policy
 	}
 	switch {
 	case !row.HasAccess:
-		return policy.Invalid("target is not a relay member").WithCode(errcode.TargetNotMember), nil
+		return noAccess, nil
 	case tx.Actor == key:
 		return policy.Verdict{}, nil
 	}

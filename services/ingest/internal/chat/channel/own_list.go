@@ -21,7 +21,8 @@ type ownRoleRow struct {
 }
 
 var sqlOwnRole = stmt.Query3[tenant.ID, int64, nostr.PubKey, ownRoleRow](`
-SELECT ` + access.ChannelRole("$1", "$2", "$3") + ` AS role,
+SELECT CASE WHEN ` + access.Barred("$1", "$3") + ` THEN '' ELSE ` + access.ChannelRole("$1", "$2", "$3") + ` END
+        AS role,
     coalesce((SELECT member_count FROM ingest.channels WHERE community_id = $1 AND id = $2), 0) AS members`)
 
 // OwnList returns the tags of a kind 39002 for channel h that names those of keys that are members, or nil if

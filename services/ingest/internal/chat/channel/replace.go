@@ -23,7 +23,6 @@ type queueKeyNoticesArgs struct {
 	New       nostr.PubKey
 	Moderator nostr.PubKey
 	Imported  bool
-	Former    []int64
 	Takeover  bool
 }
 
@@ -32,13 +31,13 @@ type queueKeyNoticesRow struct {
 	Conversations []int64
 }
 
-// For each channel of key @old or in @former, queues a notice and makes the member list due now. Returns
+// For each channel of key @old, queues a notice and makes the member list due now. Returns
 // the IDs of those channels, and of the conversations among them.
 var sqlQueueKeyNotices = stmt.Query[queueKeyNoticesArgs, queueKeyNoticesRow](`
 WITH queued AS (
     INSERT INTO ingest.key_notices (community_id, channel_id, pubkey, replacement, actor, imported, takeover)
     SELECT @community, c.id, @old, @new, @moderator, @imported, @takeover FROM ingest.channels c
-    WHERE c.community_id = @community AND c.id = ANY (@former::bigint[] || ARRAY(
+    WHERE c.community_id = @community AND c.id = ANY (ARRAY(
         SELECT m.channel_id FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = @old))
     RETURNING channel_id
 ), due AS (
@@ -92,13 +91,13 @@ const maxKeyNotices = 32
 
 // ReplaceMember gives a replacement key the old key's place in every channel and conversation. A
 // person can be in too many for one transaction to sign events in, so Store.SignMemberLists posts
-// the announcements. The channels in former, which the end of a ban will restore, get one too.
+// the announcements.
 //
 // It requires the community lock, and the old key must still own its agents.
-func ReplaceMember(ctx context.Context, tx *txn.Tx, k command.Replacement, former []int64) error {
+func ReplaceMember(ctx context.Context, tx *txn.Tx, k command.Replacement) error {
 	args := queueKeyNoticesArgs{
 		Community: tx.Community, Old: k.Old, New: k.New, Moderator: k.Moderator, Imported: k.Imported,
-		Former: former, Takeover: k.Takeover,
+		Takeover: k.Takeover,
 	}
 	row, err := sqlQueueKeyNotices(args).One(ctx, tx.Conn)
 	if err != nil {

@@ -231,8 +231,7 @@ func Set(ctx context.Context, tx *txn.Tx, ch *Channel, cause string, m Member) e
 }
 
 // Remove removes users from ch, with the agents that they brought, and returns the keys of all who left.
-// cause is as for Set. Remove appoints no successor for an owner, which could let someone into a private
-// channel.
+// cause is as for Set.
 func Remove(ctx context.Context, tx *txn.Tx, ch *Channel, cause string, keys ...nostr.PubKey) ([]nostr.PubKey, error) {
 	seats := make([]seat, len(keys))
 	for i, key := range keys {
@@ -316,7 +315,7 @@ func putMembers(ctx context.Context, tx *txn.Tx, seats []seat, overwrite bool) (
 		addedBy = append(addedBy, s.AddedBy)
 		fromGroup = append(fromGroup, s.Group != "")
 	}
-	return writeMembers(ctx, tx, sqlPutMembers(putMembersArgs{
+	return collectChanges(ctx, tx, sqlPutMembers(putMembersArgs{
 		Community: tx.Community, Channels: channels, Keys: keys, Roles: roles, AddedBy: addedBy,
 		FromGroup: fromGroup, Overwrite: overwrite,
 	}))
@@ -333,17 +332,18 @@ func deleteMembers(ctx context.Context, tx *txn.Tx, seats []seat) ([]changedMemb
 		return nil, err
 	}
 	channels, keys := seatColumns(slices.Concat(seats, agents))
-	return writeMembers(ctx, tx, sqlDeleteMembers(tx.Community, channels, keys))
+	return collectChanges(ctx, tx, sqlDeleteMembers(tx.Community, channels, keys))
 }
 
-func writeMembers(ctx context.Context, tx *txn.Tx, write *stmt.Rows[changedRow]) (changes []changedMember, err error) {
-	err = write.Each(ctx, tx.Conn, func(row changedRow) error {
+func collectChanges(ctx context.Context, tx *txn.Tx, rows *stmt.Rows[changedRow]) ([]changedMember, error) {
+	var changes []changedMember
+	err := rows.Each(ctx, tx.Conn, func(row changedRow) error {
 		member := Member{Key: row.PubKey, Role: row.Role}
 		changes = append(changes, changedMember{seat{row.ChannelID, member}, row.Position})
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("write channel members: %w", err)
+		return nil, fmt.Errorf("change channel members: %w", err)
 	}
 	return changes, nil
 }

@@ -29,15 +29,17 @@ type listMembersRow struct {
 }
 
 // sqlListMembers lists owners, then admins, then other members, each in order of joining. It includes
-// imported authors only if @direct is true. Most communities have no archived identities, and skip the
-// lookup for each member.
+// imported authors and banned keys only if @direct is true. A community that has neither skips the lookups for
+// each member.
 var sqlListMembers = stmt.Query[listMembersArgs, listMembersRow](`
 SELECT m.pubkey, m.role, `+position+` AS at `+membersOf("@channel_id")+`
     AND (@direct
         OR NOT EXISTS (SELECT FROM ingest.archived_identities i
             WHERE i.community_id = @community AND public.whole_community(i.community_id))
-        OR NOT `+access.Retired("@community", "m.pubkey")+`)
-ORDER BY `+position+` LIMIT @limit`, stmt.Uses("channel_members_order"), stmt.ScansCommunity("archived_identities"))
+            AND NOT EXISTS (SELECT FROM ingest.banned_pubkeys b WHERE b.community_id = @community)
+        OR `+access.Listed("@community", "m.pubkey")+`)
+ORDER BY `+position+` LIMIT @limit`, stmt.Uses("channel_members_order"),
+	stmt.ScansCommunity("archived_identities", "banned_pubkeys"))
 
 var sqlSetLastListed = stmt.Exec3[tenant.ID, int64, []byte](`
 UPDATE ingest.channels SET last_listed = $3 WHERE community_id = $1 AND id = $2 AND last_listed IS DISTINCT FROM $3`)

@@ -104,6 +104,9 @@ SELECT community_id, channel_id, @keys::bytea[] FROM ingest.group_channels WHERE
     AND community_id = @community
 `+mergeQueued, stmt.Uses("group_channels_handle"))
 
+var sqlGroupsOf = stmt.Query2[tenant.ID, nostr.PubKey, string](`
+SELECT handle FROM ingest.group_members WHERE pubkey = $2 AND community_id = $1`, stmt.Uses("group_members_pubkey"))
+
 // sqlMoveKey gives the rows of user $2 to user $3, except where that user already has one.
 var sqlMoveKey = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 WITH members AS (
@@ -251,6 +254,20 @@ func queueLinked(ctx context.Context, tx *txn.Tx, handle string, keys [][]byte) 
 	return tx.Run(ctx, "queue linked channels", sqlQueueLinked(queueLinkedArgs{
 		Community: tx.Community, Handle: handle, Keys: keys, MaxQueuedKeys: maxQueuedKeys,
 	}))
+}
+
+// Resume queues a user whose ban has ended in the channels of their groups. No link adds a banned user.
+func Resume(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
+	handles, err := sqlGroupsOf(tx.Community, key).All(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("read user's groups: %w", err)
+	}
+	for _, handle := range handles {
+		if err := queueLinked(ctx, tx, handle, [][]byte{key[:]}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Register makes a replacement key inherit the old key's groups. The old key's rows go away with its

@@ -36,17 +36,9 @@ WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND $2 = AN
 // FollowProvider gives a person's key exactly the claim and SCIM groups that the provider has named.
 // The background job updates the channels after the commit.
 func (s *Store) FollowProvider(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
-	changed, err := followProvider(ctx, tx, key)
-	if changed {
-		tx.Effects.Committed = append(tx.Effects.Committed, s.Wake)
-	}
-	return err
-}
-
-func followProvider(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (changed bool, err error) {
 	changes, err := sqlProviderChanges(tx.Community, key).All(ctx, tx.Conn)
 	if err != nil {
-		return false, fmt.Errorf("compare provider groups: %w", err)
+		return fmt.Errorf("compare provider groups: %w", err)
 	}
 	for _, c := range changes {
 		apply := Remove
@@ -54,10 +46,13 @@ func followProvider(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (changed 
 			apply = Add
 		}
 		if err := apply(ctx, tx, c.Handle, [][]byte{key[:]}); err != nil {
-			return false, err
+			return err
 		}
 	}
-	return len(changes) > 0, nil
+	if len(changes) > 0 {
+		tx.Effects.Committed = append(tx.Effects.Committed, s.Wake)
+	}
+	return nil
 }
 
 // addClaimants fills a new claim group with the people who have already signed in.

@@ -46,7 +46,8 @@ WHERE g.community_id = @community AND @handle::text IN ('', g.handle)
 ORDER BY g.handle`, stmt.Uses("group_members_pkey"), stmt.ScansCommunity("groups"))
 
 var sqlMembers = stmt.Query2[tenant.ID, string, nostr.PubKey](`
-SELECT pubkey FROM ingest.group_members WHERE community_id = $1 AND handle = $2 ORDER BY added_at, pubkey`,
+SELECT pubkey FROM ingest.group_members m
+WHERE community_id = $1 AND handle = $2 AND NOT `+access.HasBan("$1", "m.pubkey")+` ORDER BY added_at, pubkey`,
 	stmt.Uses("group_members_pkey"))
 
 // sqlLinkedChannels returns the linked channels that user $3 can see.
@@ -56,10 +57,11 @@ SELECT ARRAY(SELECT ch.h FROM ingest.group_channels l
     WHERE l.handle = $2 AND l.community_id = $1 AND `+access.SeesChannel("$1", "ch", "$3")+` ORDER BY ch.h)`,
 	stmt.Uses("group_channels_handle"))
 
-// sqlIneligible returns one of users $2 who is an agent or not a member.
+// sqlIneligible returns one of users $2 who is an agent, banned or not a member.
 var sqlIneligible = stmt.Query2[tenant.ID, []nostr.PubKey, nostr.PubKey](`
 SELECT q.pubkey FROM unnest($2::bytea[]) AS q (pubkey)
-WHERE ` + access.RoleOf("$1", "q.pubkey") + ` = '' OR ` + access.OwnerOf("$1", "q.pubkey") + ` IS NOT NULL LIMIT 1`)
+WHERE ` + access.RoleOf("$1", "q.pubkey") + ` = '' OR ` + access.OwnerOf("$1", "q.pubkey") + ` IS NOT NULL
+    OR ` + access.HasBan("$1", "q.pubkey") + ` LIMIT 1`)
 
 var (
 	errNotOwner = fault.New(fault.Restricted, "only an owner can create or delete the identity provider's groups").
@@ -143,7 +145,7 @@ func (s *Store) Create(ctx context.Context, c httpapi.Caller, req api.GroupReque
 // authorizeSource leaves the provider's groups to owners. An admin could otherwise publish any
 // group's members, or replace a group of approvers with one that they edit.
 func authorizeSource(ctx context.Context, tx *txn.Tx, source api.GroupSource) error {
-	role, err := tx.Role(ctx, tx.Actor)
+	role, err := tx.ActiveRole(ctx, tx.Actor)
 	if err == nil && source != api.SourceManual && role != policy.RoleOwner {
 		return errNotOwner
 	}

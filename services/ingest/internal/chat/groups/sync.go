@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -104,7 +105,7 @@ type grantRow struct {
 }
 
 // sqlGrant applies the links to up to @limit more of users @keys, or of everybody if that is NULL.
-// Returns for each the group and whoever caused it.
+// Returns for each the group and whoever caused it. A banned user waits for Resume.
 var sqlGrant = stmt.Query[grantArgs, grantRow](`
 WITH fresh AS (
     SELECT q.pubkey, cause.handle, cause.actor FROM (
@@ -120,7 +121,7 @@ WITH fresh AS (
         SELECT m.handle, CASE WHEN m.added_at > l.created_at THEN m.added_by ELSE l.created_by END AS actor
         `+fromEntitled+` ORDER BY m.handle LIMIT 1
     ) AS cause
-    WHERE NOT `+isGranted+`
+    WHERE NOT `+isGranted+` AND NOT `+access.HasBan("@community", "q.pubkey")+`
     LIMIT @limit
 ), granted AS (
     INSERT INTO ingest.group_grants (community_id, channel_id, pubkey) SELECT @community, @channel_id, pubkey FROM fresh

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -45,6 +46,11 @@ func checkGrantable(role policy.Role) policy.Verdict {
 	return policy.Invalid("role must be admin, member or guest")
 }
 
+// isDemotion reports whether a change lowers a role. No other change applies to a banned member.
+func isDemotion(from, to policy.Role) bool {
+	return slices.Index(roleOrder, to) < slices.Index(roleOrder, from)
+}
+
 // Assign adds a member or changes a member's role, if tx.Actor could do so with kind 9030 or 9032.
 func Assign(ctx context.Context, tx *txn.Tx, key nostr.PubKey, role policy.Role) (policy.Verdict, error) {
 	if v := checkGrantable(role); !v.Accepted() {
@@ -61,7 +67,7 @@ func Assign(ctx context.Context, tx *txn.Tx, key nostr.PubKey, role policy.Role)
 	if !v.Accepted() {
 		return v, nil
 	}
-	if target == "" || role.Moderates() {
+	if !isDemotion(target, role) {
 		if banned, err := tx.IsBanned(ctx, key); err != nil || banned {
 			return TargetBanned, err
 		}
@@ -106,12 +112,15 @@ func (a *AddMember) authorize(actor policy.Role) policy.Verdict {
 }
 
 func addMember(ctx context.Context, tx *txn.Tx, a *AddMember) (policy.Verdict, error) {
-	actor, err := tx.Role(ctx, tx.Actor)
+	actor, err := tx.ActiveRole(ctx, tx.Actor)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
 	if v := a.authorize(actor); !v.Accepted() {
 		return v, nil
+	}
+	if banned, err := tx.IsBanned(ctx, a.Target); err != nil || banned {
+		return TargetBanned, err
 	}
 	entry := modlog.Entry{Action: modlog.Allow, PubKey: a.Target[:], Subject: string(a.Role)}
 	switch target, err := tx.Role(ctx, a.Target); {
@@ -123,9 +132,6 @@ func addMember(ctx context.Context, tx *txn.Tx, a *AddMember) (policy.Verdict, e
 	case target != "":
 		entry.Subject = string(target)
 		return policy.Verdict{}, modlog.Append(ctx, tx, entry)
-	}
-	if banned, err := tx.IsBanned(ctx, a.Target); err != nil || banned {
-		return TargetBanned, err
 	}
 	if err := Admit(ctx, tx, a.Target, a.Role); err != nil {
 		return policy.Verdict{}, err
@@ -230,8 +236,7 @@ func changeRole(ctx context.Context, tx *txn.Tx, r *ChangeRole) (policy.Verdict,
 	if v := r.authorize(tx.Actor, actor, target); !v.Accepted() {
 		return v, nil
 	}
-	// An agent stays a member while it is banned through its owner. It must not become a moderator.
-	if r.Role.Moderates() {
+	if !isDemotion(target, r.Role) {
 		if banned, err := tx.IsBanned(ctx, r.Target); err != nil || banned {
 			return TargetBanned, err
 		}
@@ -263,7 +268,7 @@ func parseLeave(ve *policy.ValidatedEvent) (*Leave, policy.Verdict) {
 }
 
 func authorizeLeave(ctx context.Context, r txn.Reader, _ *Leave) (policy.Verdict, error) {
-	switch role, err := r.Role(ctx, r.Actor); {
+	switch role, err := r.ActiveRole(ctx, r.Actor); {
 	case err != nil:
 		return policy.Verdict{}, err
 	case role == "":

@@ -73,7 +73,7 @@ func joinVerdict(err error) (policy.Verdict, error) {
 // replayJoin responds according to the author's current membership. Gateways treat any OK true as
 // proof of membership, so a removed member's replay must fail.
 func replayJoin(ctx context.Context, tx *txn.Tx, _ *Join) (policy.Verdict, error) {
-	if role, err := tx.Role(ctx, tx.Actor); err != nil || role == "" {
+	if role, err := tx.ActiveRole(ctx, tx.Actor); err != nil || role == "" {
 		return policy.NotMember, err
 	}
 	return AlreadyMember, nil

@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -26,7 +29,8 @@ type listMembersRow struct {
 
 // sqlListMembers lists owners, then admins, then members, each in order of joining.
 var sqlListMembers = stmt.Query2[tenant.ID, int, listMembersRow](`
-SELECT pubkey, role, `+position+` AS last FROM ingest.community_members WHERE community_id + 0 = $1
+SELECT pubkey, role, `+position+` AS last FROM ingest.community_members m
+WHERE community_id + 0 = $1 AND NOT `+access.HasBan("$1", "m.pubkey")+`
 ORDER BY `+position+` LIMIT $2`, stmt.Uses("community_members_order"))
 
 var sqlListsDue = stmt.Query1[int, tenant.ID](`
@@ -48,7 +52,15 @@ var sqlClearDue = stmt.Exec2[tenant.ID, []byte](`
 UPDATE ingest.communities SET members_due_at = NULL, last_listed = $2
 WHERE id = $1 AND (members_due_at IS NOT NULL OR last_listed IS DISTINCT FROM $2)`)
 
-var sqlOwnRole = stmt.Query2[tenant.ID, nostr.PubKey, string](`SELECT ` + access.RoleOf("$1", "$2"))
+type entryRow struct {
+	Role     policy.Role
+	Position []byte
+	Banned   bool
+}
+
+var sqlEntry = stmt.Query2[tenant.ID, nostr.PubKey, entryRow](`
+SELECT role, ` + position + ` AS position, ` + access.HasBan("$1", "$2") + ` AS banned
+FROM ingest.community_members_by_pubkey($1, $2)`)
 
 const (
 	// maxListed keeps the member list, at up to 90 bytes per entry, within policy.MaxEmitBytes.
@@ -66,6 +78,40 @@ var roleDescriptions = []struct {
 	{policy.RoleAdmin, "Admin", "Invites and removes members, and moderates."},
 	{policy.RoleMember, "Member", "Reads and writes."},
 	{policy.RoleGuest, "Guest", "Reads and writes only in the channels that they were added to."},
+}
+
+// Relist tells clients that a user's ban has begun or ended. The signed lists omit a banned user, so clients see
+// that as leaving or joining. It needs an emit budget of policy.MaxEmitBytes.
+func Relist(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error {
+	agents, _, err := agentsOf(ctx, tx, user)
+	if err != nil {
+		return err
+	}
+	if err := channel.Relist(ctx, tx, append(agents, user)); err != nil {
+		return err
+	}
+	entry, err := sqlEntry(tx.Community, user).One(ctx, tx.Conn)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return nil
+	case err != nil:
+		return fmt.Errorf("read member: %w", err)
+	case entry.Banned:
+		emitRemoved(tx, user)
+	default:
+		emitAdded(tx, user, entry.Role)
+	}
+	return updateList(ctx, tx, entry.Position)
+}
+
+func emitAdded(tx *txn.Tx, user nostr.PubKey, role policy.Role) {
+	tx.Emit(txn.Draft{
+		Kind: nostr.KindRelayMemberAdded, Tags: nostr.Tags{{"-"}, {"p", user.String()}, {"role", string(role)}},
+	})
+}
+
+func emitRemoved(tx *txn.Tx, user nostr.PubKey) {
+	tx.Emit(txn.Draft{Kind: nostr.KindRelayMemberRemoved, Tags: nostr.Tags{{"-"}, {"p", user.String()}}})
 }
 
 // updateList emits the member list after a change at the given position. It defers a long list to
@@ -106,12 +152,12 @@ func memberTags(ctx context.Context, r txn.Reader, limit int) (list nostr.Tags, 
 func OwnList(ctx context.Context, r txn.Reader, keys []nostr.PubKey) (nostr.Tags, error) {
 	var own nostr.Tags
 	for _, key := range keys {
-		role, err := sqlOwnRole(r.Community, key).One(ctx, r.Conn)
+		role, err := r.ActiveRole(ctx, key)
 		if err != nil {
-			return nil, fmt.Errorf("read role: %w", err)
+			return nil, err
 		}
 		if role != "" {
-			own = append(own, nostr.Tag{"member", key.String(), role})
+			own = append(own, nostr.Tag{"member", key.String(), string(role)})
 		}
 	}
 	if len(own) == 0 {

@@ -42,18 +42,17 @@ var sqlRememberRole = stmt.Exec2[tenant.ID, nostr.PubKey](`
 UPDATE ingest.people p SET last_role = m.role FROM ingest.community_members m
 WHERE p.community_id = $1 AND p.pubkey = $2 AND m.community_id = $1 AND m.pubkey = $2`)
 
-var sqlForgetFormerAccess = stmt.Exec2[tenant.ID, nostr.PubKey](`
-UPDATE ingest.banned_pubkeys SET former_role = '', former_channels = '[]', former_groups = '[]'
-WHERE community_id = $1 AND pubkey = $2`)
-
 var sqlDeleteProvisionalAgent = stmt.Exec2[tenant.ID, nostr.PubKey](`
 DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $2 AND provisional`)
+
+var sqlProvisionalAgents = stmt.Query2[tenant.ID, nostr.PubKey, nostr.PubKey](`
+SELECT pubkey FROM ingest.agents WHERE owner = $2 AND community_id = $1 AND provisional`, stmt.Uses("agents_owner"))
 
 // sqlRecordAdmission records that user $2 has added key $3, or has changed its role.
 var sqlRecordAdmission = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 INSERT INTO ingest.admissions (community_id, sponsor, pubkey) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`)
 
-// A key keeps its role while its lease has ended, or while it is banned through its owner.
+// A key keeps its role while its lease has ended, and while it is banned.
 var sqlModerates = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
 SELECT ` + access.ModeratorRole(access.RoleOf("$1", "$2")) + ` AND NOT ` + access.Banned("$1", "$2"))
 
@@ -99,9 +98,9 @@ func requireModerator(ctx context.Context, r txn.Reader) error {
 	return nil
 }
 
-// Roles returns the community roles of tx.Actor and of the user with the given key.
+// Roles returns the active role of tx.Actor, and the stored role of the user with the given key.
 func Roles(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (actor, target policy.Role, err error) {
-	if actor, err = tx.Role(ctx, tx.Actor); err != nil {
+	if actor, err = tx.ActiveRole(ctx, tx.Actor); err != nil {
 		return "", "", err
 	}
 	target, err = tx.Role(ctx, key)
@@ -155,9 +154,7 @@ func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Ro
 		}
 	}
 	// Clients that do not read the whole list learn of a new role from this event too.
-	tx.Emit(txn.Draft{
-		Kind: nostr.KindRelayMemberAdded, Tags: nostr.Tags{{"-"}, {"p", pubkey.String()}, {"role", string(role)}},
-	})
+	emitAdded(tx, pubkey, role)
 	if !row.Added && !role.Moderates() {
 		if err := deleteInvitesBy(ctx, tx, pubkey); err != nil {
 			return false, err
@@ -190,10 +187,6 @@ func dismissAgents(ctx context.Context, tx *txn.Tx, guest nostr.PubKey) error {
 // delegations too. Remove revokes the agents' connections but not the user's, so a user who leaves
 // still receives the response.
 func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
-	// The end of a ban must not undo a removal that happened during it.
-	if err := tx.Run(ctx, "forget former access", sqlForgetFormerAccess(tx.Community, pubkey)); err != nil {
-		return err
-	}
 	agents, dependent, err := agentsOf(ctx, tx, pubkey)
 	if err != nil {
 		return err
@@ -218,7 +211,7 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 		return fmt.Errorf("remove member: %w", err)
 	}
 	if wasMember {
-		tx.Emit(txn.Draft{Kind: nostr.KindRelayMemberRemoved, Tags: nostr.Tags{{"-"}, {"p", pubkey.String()}}})
+		emitRemoved(tx, pubkey)
 		if err := updateList(ctx, tx, changed); err != nil {
 			return err
 		}
@@ -243,6 +236,14 @@ func RevokeWithAgents(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error 
 func RevokeDelegations(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error {
 	agents, _, err := agentsOf(ctx, tx, user)
 	if err != nil {
+		return err
+	}
+	// These attestations end, so another member could attest the keys and bring them back into their channels.
+	provisional, err := sqlProvisionalAgents(tx.Community, user).All(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("read provisional agents: %w", err)
+	}
+	if err := channel.DismissAgents(ctx, tx, provisional); err != nil {
 		return err
 	}
 	return delegation.Revoke(ctx, tx, append(agents, user)...)

@@ -36,8 +36,7 @@ WHERE i.owner_groups || i.owner_emails <> '{}'
     AND EXISTS (SELECT FROM ingest.people p
         WHERE p.community_id = i.community_id AND public.whole_community(p.community_id)
             AND (NOT p.active OR p.subject IS NOT NULL AND p.pubkey IS NOT NULL AND p.signed_in_at IS NULL
-                OR `+access.Banned("p.community_id", "p.pubkey")+`
-                    AND NOT `+access.Lapsed("p.community_id", "p.pubkey")+`) OFFSET 0)
+                OR `+access.Barred("p.community_id", "p.pubkey")+`) OFFSET 0)
 LIMIT 20`, stmt.Scans("identity_providers"), stmt.ScansCommunity("people"),
 	stmt.Uses("community_hosts_community", "community_members_owners"))
 

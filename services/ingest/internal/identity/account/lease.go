@@ -167,9 +167,9 @@ func leaseFor(key nostr.PubKey) time.Duration {
 
 // EndLease denies access to a person's key and its agents until the next sign-in, and closes their
 // connections. It also revokes the person's credentials, or that sign-in would revive a thief's.
-// Memberships remain, but an appointed owner who is no longer welcome becomes a member.
+// Memberships remain, but an appointed owner whose claims no longer admit them becomes a member.
 func EndLease(ctx context.Context, tx *txn.Tx, p Person, reason Reason) error {
-	if reason == NotAdmitted || reason == Deactivated || reason == Offboarded {
+	if reason == NotAdmitted {
 		if err := resign(ctx, tx, p); err != nil {
 			return err
 		}

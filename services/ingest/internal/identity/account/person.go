@@ -184,9 +184,6 @@ func (s *Store) SetActive(ctx context.Context, tx *txn.Tx, p Person, active bool
 		tx.Audit(audit.PersonReactivated, p.object())
 	default:
 		tx.Audit(audit.PersonDeactivated, p.object())
-		if err := forgetAdminClaim(ctx, tx, p); err != nil {
-			return err
-		}
 		if err := EndLease(ctx, tx, p, Deactivated); err != nil {
 			return err
 		}

@@ -317,7 +317,7 @@ func checkExemptKey(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 	if key.IsZero() {
 		return nil
 	}
-	role, err := tx.Role(ctx, key)
+	role, err := tx.ActiveRole(ctx, key)
 	if err != nil {
 		return err
 	}

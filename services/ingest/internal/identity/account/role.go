@@ -28,9 +28,6 @@ var sqlSetRoleLimit = stmt.Exec3[tenant.ID, string, access.Role](`
 UPDATE ingest.people SET role_limit = $3, last_role = ''
 WHERE community_id = $1 AND id = $2 AND (role_limit <> $3 OR last_role <> '')`)
 
-var sqlForgetAdminClaim = stmt.Exec2[tenant.ID, string](`
-UPDATE ingest.people SET role = 'member' WHERE community_id = $1 AND id = $2 AND role = 'admin'`)
-
 var errDomain = fault.New(fault.Restricted,
 	"your account has no verified address in a domain that can use this community")
 
@@ -128,14 +125,4 @@ func limitRole(ctx context.Context, tx *txn.Tx, p Person, current, claimed acces
 		claimed = limit
 	}
 	return claimed, tx.Run(ctx, "store role limit", sqlSetRoleLimit(tx.Community, p.ID, limit))
-}
-
-// forgetAdminClaim must precede a deactivation. An admin returns as a member, which limitRole would take for a
-// demotion by hand. Instead, the claims of the next sign-in can make the person an admin again.
-func forgetAdminClaim(ctx context.Context, tx *txn.Tx, p Person) error {
-	role, err := tx.Role(ctx, p.PubKey)
-	if err != nil || !role.Moderates() {
-		return err
-	}
-	return tx.Run(ctx, "forget claimed role", sqlForgetAdminClaim(tx.Community, p.ID))
 }

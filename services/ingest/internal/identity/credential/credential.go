@@ -222,7 +222,7 @@ func checkManages(ctx context.Context, r txn.Reader, issuer nostr.PubKey) error 
 	if issuer == r.Actor {
 		return nil
 	}
-	role, err := r.Role(ctx, r.Actor)
+	role, err := r.ActiveRole(ctx, r.Actor)
 	if err == nil && !role.Moderates() {
 		return errNotIssuer
 	}

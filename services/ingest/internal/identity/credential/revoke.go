@@ -121,7 +121,7 @@ func revokeAs(ctx context.Context, tx *txn.Tx, issuer nostr.PubKey, s Selection)
 	if err := Revoke(ctx, tx, issuer, s); err != nil || len(tx.Effects.RevokedAgents) == 0 {
 		return err
 	}
-	own, err := tx.Role(ctx, tx.Actor)
+	own, err := tx.ActiveRole(ctx, tx.Actor)
 	if err != nil {
 		return err
 	}

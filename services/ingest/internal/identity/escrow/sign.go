@@ -80,6 +80,9 @@ func permit(ctx context.Context, r txn.Reader, t api.Token, ev *nostr.Event) err
 	if slices.Contains(authenticationKinds, ev.Kind) {
 		return fault.New(fault.Restricted, "the relay does not sign authentication events")
 	}
+	if ev.Kind == nostr.KindVanish { // a stolen credential must not erase its person's history
+		return fault.New(fault.Restricted, "the relay does not sign requests to vanish; delete your account instead")
+	}
 	if !t.HasScope(api.ScopeFilesRead) { // it must not pass a file from one channel to the readers of another
 		channel, _ := ev.Tags.First("h")
 		t.Channels = []string{channel}

@@ -19,7 +19,8 @@ const communityColumns = `(SELECT ` + postgres.Epoch + `) AS epoch,
     (SELECT h.version FROM commitlog.heads h WHERE h.community_id = c.id) AS version, c.acl_version, c.index_salt,
     c.access = 'closed' AS closed, c.access = 'public' AS public, c.min_pow,
     c.unknown_kinds = 'registry-only' AS registry_only, c.archived_at IS NOT NULL AS archived,
-    c.deleting_at IS NOT NULL AS deleting, c.forbid_vanishing OR c.legal_hold AS forbids_vanishing,
+    c.deleting_at IS NOT NULL AS deleting,
+    ingest.forbids_vanishing(c.forbid_vanishing, c.access) OR c.legal_hold AS forbids_vanishing,
     coalesce((SELECT u.is_full FROM ingest.event_usage u WHERE u.community_id = c.id), false) AS is_full`
 
 var sqlCommunity = stmt.Query1[tenant.ID, communityRow](`

@@ -22,7 +22,7 @@ var sqlMembersNamed = stmt.Query3[tenant.ID, int64, [][]byte, membersNamedRow](`
 SELECT DISTINCT n.pubkey, n.name FROM (SELECT DISTINCT unnest($3::bytea[])) AS q (skeleton)
 CROSS JOIN LATERAL (
     SELECT pubkey, name FROM ingest.names WHERE community_id = $1 AND skeleton = q.skeleton OFFSET 0) AS n
-WHERE `+access.InChannel("$1", "$2", "n.pubkey"), stmt.Uses("names_skeleton"))
+WHERE `+access.InChannel("$1", "$2", "n.pubkey")+` AND `+access.Listed("$1", "n.pubkey"), stmt.Uses("names_skeleton"))
 
 // Mentioned returns the members of the channel with the given database key whom text names as @Name. It
 // ignores a name that several members share. missed is as in mention.Missed.

@@ -21,8 +21,10 @@ import (
 
 var sqlRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`SELECT ` + access.RoleOf("$1", "$2"))
 
-var sqlIsBanned = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
-SELECT ` + access.Banned("$1", "$2") + ` AND NOT ` + access.Lapsed("$1", "$2"))
+var sqlActiveRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`
+SELECT CASE WHEN ` + access.Barred("$1", "$2") + ` THEN '' ELSE ` + access.RoleOf("$1", "$2") + ` END`)
+
+var sqlIsBanned = stmt.Query2[tenant.ID, nostr.PubKey, bool](`SELECT ` + access.Barred("$1", "$2"))
 
 var sqlCurrentKey = stmt.Query2[tenant.ID, nostr.PubKey, []byte](`SELECT ` + access.CurrentKey("$1", "$2"))
 
@@ -36,10 +38,20 @@ type Reader struct {
 	Actor nostr.PubKey
 }
 
-// Role returns a user's role in the community, or "" for a non-member.
+// Role returns a user's stored role in the community, or "" for a non-member. It outlasts a ban, so use
+// ActiveRole to decide what the user may do.
 func (r Reader) Role(ctx context.Context, pubkey nostr.PubKey) (policy.Role, error) {
 	var role policy.Role
 	if err := sqlRole(r.Community, pubkey).Scan(ctx, r.Conn, &role); err != nil {
+		return "", fmt.Errorf("read role: %w", err)
+	}
+	return role, nil
+}
+
+// ActiveRole is like Role, but returns "" for a user who is banned.
+func (r Reader) ActiveRole(ctx context.Context, pubkey nostr.PubKey) (policy.Role, error) {
+	role, err := sqlActiveRole(r.Community, pubkey).One(ctx, r.Conn)
+	if err != nil {
 		return "", fmt.Errorf("read role: %w", err)
 	}
 	return role, nil

@@ -1,0 +1,57 @@
+package access
+
+// A ban leaves a key's memberships and roles stored (ADR 201). The functions in this file say what those still
+// count for. None of them decides the key's own access, which needs [Admitted].
+
+// Barred is true if the key is [Banned], and a sign-in would not change that.
+func Barred(community, key string) string {
+	return `EXISTS (SELECT ` + keyIn("effective_bans", community, key) + ` AND NOT acl_effective_bans.lapsed OFFSET 0)`
+}
+
+// HasBan is true if a ban or a deactivation names the key itself. The lists of a community's and a group's
+// members omit such a key.
+func HasBan(community, key string) string {
+	return `EXISTS (SELECT ` + keyIn("banned_pubkeys", community, key) + `
+        AND (acl_banned_pubkeys.expires_at > now()) IS NOT FALSE OFFSET 0)`
+}
+
+// Listed is true if a channel's member list shows the key. The list omits a key that is [Retired], that
+// [HasBan], or whose owner has one. A conversation lists all of its participants.
+func Listed(community, key string) string {
+	return `(NOT ` + Retired(community, key) + ` AND NOT ` + HasBan(community, key) + `
+        AND NOT EXISTS (SELECT ` + keyIn("agents", community, key) + `
+            AND ` + HasBan(community, "acl_agents.owner") + ` OFFSET 0))`
+}
+
+// MayManage is true if the key can be given a channel that is [Ownerless]. It must not be [Barred], a guest or
+// an agent.
+func MayManage(community, key string) string {
+	return `(NOT ` + Barred(community, key) + ` AND NOT ` + Guest(community, key) + `
+        AND NOT EXISTS (SELECT ` + keyIn("agents", community, key) + ` OFFSET 0))`
+}
+
+// Ownerless is true if ch, the alias of a row of ingest.channels, has no owner who is not [Barred]. It is false
+// for a conversation. It reads a range of the index channel_members_order.
+func Ownerless(community, ch string) string {
+	return `(` + ch + `.type <> 'dm' AND NOT EXISTS (SELECT ` + managersBefore(community, ch, `'\x01'`) + `
+        AND NOT ` + Barred(community, "acl_manager.pubkey") + ` OFFSET 0))`
+}
+
+// StandsIn is true if the key has an owner's powers in ch, the alias of a row of ingest.channels, because ch is
+// [Ownerless]. Its admins stand in. If none [MayManage] it, the members of a private channel do. Anyone could
+// join an open channel in order to take it, so that is left to the community's moderators.
+func StandsIn(community, ch, key string) string {
+	return `(CASE ` + ChannelRole(community, ch+".id", key) + ` WHEN 'admin' THEN true
+        WHEN 'member' THEN ` + ch + `.visibility = 'private'
+            AND NOT EXISTS (SELECT ` + managersBefore(community, ch, `'\x02'`) + `
+                AND ` + MayManage(community, "acl_manager.pubkey") + ` OFFSET 0)
+        ELSE false END AND ` + Ownerless(community, ch) + ` AND ` + MayManage(community, key) + `)`
+}
+
+// managersBefore returns the FROM and WHERE clauses that read the members of ch up to an ingest.list_position.
+// The position of an owner starts with 0, and that of an admin with 1.
+func managersBefore(community, ch, position string) string {
+	return `FROM ingest.channel_members acl_manager
+        WHERE acl_manager.community_id + 0 = ` + community + ` AND acl_manager.channel_id + 0 = ` + ch + `.id
+            AND ingest.list_position(acl_manager.role, acl_manager.added_at, acl_manager.pubkey) < ` + position
+}
