@@ -83,7 +83,7 @@ test("an owner manages the sample workspace", async ({ owner, newPage }) => {
     await page.getByRole("button", { name: "Open navigation" }).click();
     await openAdmin(page, "Settings");
     await field(page, "Name").fill("Orchard");
-    await button(page, "Save details").click();
+    await button(page, "Save").click();
     await page.getByRole("button", { name: "Open navigation" }).click();
     await expect(page.getByRole("heading", { name: "Orchard" })).toBeVisible();
   });

@@ -138,7 +138,7 @@ test("a declared owner signs in, and sees what is declared", async ({ newPage },
   await expect(page.getByLabel("Who can use the community")).toBeDisabled();
   await expect(page.getByLabel("Members' agents")).toBeEnabled(); // only for an owner
   await field(details, "Description").fill("Not declared");
-  await button(details, "Save details").click();
+  await button(page, "Save").click();
   await expect(page.getByText("Settings saved.")).toBeVisible();
   await page.screenshot({ path: info.outputPath("settings.png") });
 

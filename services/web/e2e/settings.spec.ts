@@ -26,7 +26,7 @@ test("an owner closes the community and sets retention within the operator's lim
     await expect(access.getByRole("option", { name: "Public" })).toBeDisabled();
     await access.selectOption("closed");
     await page.getByLabel("Members' agents").selectOption("refuse");
-    await button(page, "Save access").click();
+    await button(page, "Save").click();
     await expect.poll(stored).toMatchObject({ access: "closed", agents: "refuse" });
     await visitor.reload();
     await expect(visitor.getByText("You are not a member of this community.")).toBeVisible();
@@ -37,7 +37,7 @@ test("an owner closes the community and sets retention within the operator's lim
     await days.fill("7");
     await expect(days).toHaveJSProperty("validity.rangeUnderflow", true);
     await days.fill("90");
-    await button(page, "Save retention").click();
+    await button(page, "Save").click();
     await expect(page.getByRole("dialog")).toContainText("older than 90 days will be deleted permanently");
     expect(await stored()).toMatchObject({ retention_days: 0 });
     await submitDialog(page, "Shorten retention");
@@ -50,13 +50,13 @@ test("an owner closes the community and sets retention within the operator's lim
     await expect(admin.getByLabel("Days to keep messages and files")).toHaveValue("90");
     await expect(admin.getByRole("main").locator(":is(input, select):disabled")).toHaveCount(10);
     await admin.getByLabel("Message text").selectOption("Hidden");
-    await button(admin, "Save notification settings").click();
+    await button(admin, "Save").click();
     await expect.poll(stored).toMatchObject({ hide_notification_text: true });
   });
 
   await test.step("opening is confirmed first", async () => {
     await access.selectOption("open");
-    await button(page, "Save access").click();
+    await button(page, "Save").click();
     await expect(page.getByRole("dialog")).toContainText("sign in without an invite");
     expect(await stored()).toMatchObject({ access: "closed" });
     await submitDialog(page, "Open community");

@@ -1,16 +1,18 @@
-import { MultiSelect, NativeSelect, Stack, Text, Textarea, TextInput } from "@mantine/core";
-import type { PropsWithChildren } from "react";
+import { Button, Group, MultiSelect, NativeSelect, Stack, Text, Textarea, TextInput } from "@mantine/core";
+import { type PropsWithChildren, type SyntheticEvent, useState } from "react";
 import { api, useApi } from "../relay/http";
 import type { Access, Settings as Change, SettingsView } from "../relay/schema";
 import { useChannels } from "../state/channels";
 import { useCommunity } from "../state/community";
 import { loadAccount } from "../state/notifications";
-import { type Fields, Form, openForm, showSuccess } from "../ui/actions";
+import { useMyRole } from "../state/people";
+import { openForm, showError, showSuccess } from "../ui/actions";
 import { plural } from "../ui/format";
 import { Heading, Page } from "../ui/layout";
 import { Async } from "../ui/states";
+import { useUnsavedGuard } from "../ui/useUnsavedGuard";
 import { Declared } from "./Declared";
-import { confirmationOf, effectiveChange } from "./settingsChange";
+import { confirmationOf, type Edits, effectiveChange } from "./settingsChange";
 
 type Name = keyof Change;
 
@@ -82,7 +84,7 @@ export function Settings() {
   };
   return (
     <Page title="Settings">
-      <Async result={result}>{(settings) => <Sections settings={settings} store={store} />}</Async>
+      <Async result={result}>{(settings) => <SettingsForm settings={settings} store={store} />}</Async>
     </Page>
   );
 }
@@ -92,13 +94,33 @@ interface Props {
   store(change: Change): Promise<void>;
 }
 
-function Sections(props: Props) {
-  const { settings } = props;
-  // The field shows a value that was changed elsewhere, so that saving does not restore the old one.
-  const key = (name: Name) => `${name}=${settings[name]}`;
+function SettingsForm({ settings, store }: Props) {
+  // Only edited fields are sent, so that saving does not undo a change that was made elsewhere.
+  const [edits, setEdits] = useState<Edits>({});
+  const [saving, setSaving] = useState(false);
+  const isOwner = useMyRole() === "owner";
+  const change = effectiveChange(settings, edits);
+  const edited = Object.keys(change);
+  useUnsavedGuard(edited.length > 0);
+  const save = async () => {
+    setSaving(true);
+    await store(change).finally(() => setSaving(false));
+    setEdits((latest) => (latest === edits ? {} : latest));
+  };
+  const submit = (event: SyntheticEvent) => {
+    event.preventDefault();
+    // A stored value can be outside the operator's later limits. It must not block other changes.
+    const fields = [...event.currentTarget.querySelectorAll("input")].filter(({ name }) => name in change);
+    if (edited.length === 0 || !fields.every((field) => field.reportValidity())) return;
+    const confirmation = confirmationOf(settings, change);
+    if (!confirmation) return void save().catch(showError);
+    const body = confirmation.warnings.map((warning) => <Text key={warning}>{warning}</Text>);
+    openForm({ ...confirmation, body, destructive: true, onSubmit: save });
+  };
   const bind = (name: Name) => ({
     name,
-    defaultValue: String(settings[name] ?? ""),
+    value: String(edits[name] ?? settings[name] ?? ""),
+    onChange: ({ target }: { target: { value: string } }) => setEdits({ ...edits, [name]: target.value }),
     disabled: !settings.editable.includes(name),
     maw: 480,
   });
@@ -112,37 +134,20 @@ function Sections(props: Props) {
   }));
   const refused = accessOptions.filter(({ disabled }) => disabled).map(({ value }) => value);
   return (
-    <>
-      <Section
-        {...props}
-        title="Community"
-        submit="Save details"
-        read={(field) => ({ name: field("name"), description: field("description"), icon: field("icon") })}
-      >
-        <TextInput key={key("name")} {...bind("name")} label="Name" required {...declared("name")} />
+    <Stack renderRoot={(props) => <form {...props} noValidate onSubmit={submit} />}>
+      {!isOwner && <Text c="dimmed">Only an owner can change the settings that are grayed out.</Text>}
+      <Section title="Community">
+        <TextInput {...bind("name")} label="Name" required {...declared("name")} />
         <Textarea
-          key={key("description")}
           {...bind("description")}
           label="Description"
           description="Visible to anyone on the sign-in page."
           {...declared("description")}
         />
-        <TextInput
-          key={key("icon")}
-          {...bind("icon")}
-          type="url"
-          label="Icon URL"
-          description="Shown by other Nostr apps."
-        />
+        <TextInput {...bind("icon")} type="url" label="Icon URL" description="Shown by other Nostr apps." />
       </Section>
-      <Section
-        {...props}
-        title="Access"
-        submit="Save access"
-        read={(field) => ({ access: field("access") as Access, agents: field("agents") })}
-      >
+      <Section title="Access">
         <NativeSelect
-          key={key("access")}
           {...bind("access")}
           label="Who can use the community"
           description={
@@ -154,25 +159,14 @@ function Sections(props: Props) {
           {...declared("access")}
         />
         <NativeSelect
-          key={key("agents")}
           {...bind("agents")}
           label="Members' agents"
           description="This applies while the community is closed."
           data={optionsOf(agentLabels)}
         />
       </Section>
-      <Section
-        {...props}
-        title="Sessions"
-        submit="Save session settings"
-        read={(field) => ({
-          session_days: Number(field("session_days")),
-          token_days: Number(field("token_days")),
-          key_export: field("key_export") === "true",
-        })}
-      >
+      <Section title="Sessions">
         <TextInput
-          key={key("session_days")}
           {...bind("session_days")}
           type="number"
           label="Days until a device must sign in again"
@@ -181,7 +175,6 @@ function Sections(props: Props) {
           required
         />
         <TextInput
-          key={key("token_days")}
           {...bind("token_days")}
           type="number"
           label="Days until an API token or an assistant expires"
@@ -191,49 +184,35 @@ function Sections(props: Props) {
           required
         />
         <NativeSelect
-          key={key("key_export")}
           {...bind("key_export")}
           label="Export of keys that the relay holds"
           description="People need their key only for other Nostr clients. Revoking a session does not stop an exported key."
           data={optionsOf({ false: "Off", true: "Allowed and audited" })}
         />
       </Section>
-      <Section
-        {...props}
-        title="New members"
-        submit="Save default channels"
-        read={(field) => ({ default_channels: field("default_channels").split(",").filter(Boolean) })}
-      >
-        <DefaultChannels key={key("default_channels")} ids={settings.default_channels ?? []} />
+      <Section title="New members">
+        <DefaultChannels
+          ids={change.default_channels ?? settings.default_channels ?? []}
+          onChange={(ids) => setEdits({ ...edits, default_channels: ids })}
+        />
       </Section>
-      <Section
-        {...props}
-        title="Retention"
-        submit="Save retention"
-        read={(field) => ({ retention_days: Number(field("retention_days")) })}
-      >
+      <Section title="Retention">
         <TextInput
-          key={key("retention_days")}
           {...bind("retention_days")}
           type="number"
           label="Days to keep messages and files"
           description={describeRetentionLimits(settings)}
-          defaultValue={settings.retention_days || ""}
+          value={edits.retention_days ?? (settings.retention_days || "")}
           placeholder="Forever"
           min={settings.min_retention_days || 1}
           max={settings.max_retention_days || maxRetentionDays}
           required={Boolean(settings.max_retention_days)}
         />
       </Section>
-      <Section
-        {...props}
-        title="Company policy"
-        submit="Save policy"
-        read={(field) => Object.fromEntries(policies.map(({ name }) => [name, field(name) === "true"]))}
-      >
+      <Section title="Company policy">
         {policies.map(({ name, off, on, ...text }) => (
           <NativeSelect
-            key={key(name)}
+            key={name}
             {...bind(name)}
             {...text}
             data={optionsOf(
@@ -242,75 +221,42 @@ function Sections(props: Props) {
           />
         ))}
       </Section>
-      <Section
-        {...props}
-        title="Files"
-        submit="Save file settings"
-        read={(field) => ({ downloads: field("downloads"), attachments: field("attachments") })}
-      >
-        <NativeSelect
-          key={key("downloads")}
-          {...bind("downloads")}
-          label="Downloads"
-          data={optionsOf(downloadLabels)}
-        />
-        <NativeSelect
-          key={key("attachments")}
-          {...bind("attachments")}
-          label="Attachments"
-          data={optionsOf(attachmentLabels)}
-        />
+      <Section title="Files">
+        <NativeSelect {...bind("downloads")} label="Downloads" data={optionsOf(downloadLabels)} />
+        <NativeSelect {...bind("attachments")} label="Attachments" data={optionsOf(attachmentLabels)} />
       </Section>
-      <Section
-        {...props}
-        title="Workflows"
-        submit="Save workflow settings"
-        read={(field) => ({ outgoing_webhooks: field("outgoing_webhooks") === "true" })}
-      >
+      <Section title="Workflows">
         <NativeSelect
-          key={key("outgoing_webhooks")}
           {...bind("outgoing_webhooks")}
           label="Outgoing webhooks"
           description="Anyone who can create a channel can then make the relay send HTTP requests."
           data={optionsOf({ false: "Off", true: "On" })}
         />
       </Section>
-      <Section
-        {...props}
-        title="Notifications"
-        submit="Save notification settings"
-        read={(field) => ({ hide_notification_text: field("hide_notification_text") === "true" })}
-      >
+      <Section title="Notifications">
         <NativeSelect
-          key={key("hide_notification_text")}
           {...bind("hide_notification_text")}
           label="Message text"
           description="Notifications appear on lock screens and in email. They always name the author and channel."
           data={optionsOf({ false: "Shown", true: "Hidden" })}
         />
       </Section>
-      <Section
-        {...props}
-        title="Spam"
-        submit="Save spam settings"
-        read={(field) => ({ min_pow: Number(field("min_pow")) })}
-      >
-        <TextInput
-          key={key("min_pow")}
-          {...bind("min_pow")}
-          type="number"
-          label="Proof of work, in bits"
-          description="Above 0, only apps that support NIP-13 can post. This web app does not."
-          min={0}
-          max={64}
-          required
-        />
-      </Section>
-    </>
+      {edited.length > 0 && (
+        <Group className="card save-bar" gap="xs">
+          <Text flex={1}>{plural(edited.length, "unsaved change")}</Text>
+          <Button variant="default" onClick={() => setEdits({})}>
+            Discard
+          </Button>
+          <Button type="submit" loading={saving}>
+            Save
+          </Button>
+        </Group>
+      )}
+    </Stack>
   );
 }
 
-function DefaultChannels({ ids }: { ids: string[] }) {
+function DefaultChannels({ ids, onChange }: { ids: string[]; onChange(ids: string[]): void }) {
   const open = (useChannels().data ?? []).filter(
     ({ type, archived, closed }) => type === "open" && !archived && !closed,
   );
@@ -320,11 +266,11 @@ function DefaultChannels({ ids }: { ids: string[] }) {
   };
   return (
     <MultiSelect
-      name="default_channels"
       label="Default channels"
       description="New members join these, except guests. Choose from the open channels that you are in."
       data={optionsOf(labels)}
-      defaultValue={ids}
+      value={ids}
+      onChange={onChange}
       maxValues={10}
       maw={480}
       searchable
@@ -339,34 +285,11 @@ function describeRetentionLimits({ min_retention_days: min = 0, max_retention_da
   return min > 1 ? `The relay's operator requires at least ${plural(min, "day")}. ${forever}` : forever;
 }
 
-interface SectionProps extends Props, PropsWithChildren {
-  title: string;
-  submit: string;
-  /** Returns the settings in the section's fields. */
-  read(field: Fields): Change;
-}
-
-function Section({ settings, store, title, submit, read, children }: SectionProps) {
-  const isEditable = Object.keys(read(() => "")).some((name) => settings.editable.includes(name));
-  const save = (field: Fields) => {
-    const change = effectiveChange(settings, read(field));
-    const confirmation = confirmationOf(settings, change);
-    if (!confirmation) return store(change);
-    openForm({ ...confirmation, destructive: true, onSubmit: () => store(change) });
-  };
+function Section({ title, children }: PropsWithChildren<{ title: string }>) {
   return (
     <Stack component="section" aria-label={title} className="card">
       <Heading>{title}</Heading>
-      {isEditable ? (
-        <Form submit={submit} button={{ mr: "auto" }} onSubmit={save}>
-          {children}
-        </Form>
-      ) : (
-        <>
-          {children}
-          <Text c="dimmed">Only an owner can change this.</Text>
-        </>
-      )}
+      {children}
     </Stack>
   );
 }

@@ -21,3 +21,21 @@ test("confirmationOf asks only before exposing or deleting data", () => {
   ];
   for (const [current, change, want] of cases) assert.equal(confirmationOf(current, change)?.submit, want);
 });
+
+test("effectiveChange gives each value the type of its setting", () => {
+  const stored = { retention_days: 30, token_days: 7, key_export: false, default_channels: ["a"] };
+  const edits = { retention_days: "", token_days: "7", key_export: "true", default_channels: [] };
+  assert.deepEqual(effectiveChange({ ...stored, editable: Object.keys(stored) }, edits), {
+    retention_days: 0,
+    key_export: true,
+    default_channels: [],
+  });
+});
+
+test("confirmationOf warns of every risk of one change", () => {
+  const dialog = confirmationOf(
+    { access: "closed" },
+    { access: "open", retention_days: 9, legal_hold: true },
+  );
+  assert.equal(dialog?.warnings.length, 3);
+});
