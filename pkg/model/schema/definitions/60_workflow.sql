@@ -81,14 +81,12 @@ GRANT SELECT ON workflow.communities TO apiary_workflow;
 CREATE OR REPLACE VIEW workflow.quotas AS SELECT id AS community_id, quotas AS overrides FROM ingest.communities;
 GRANT SELECT ON workflow.quotas TO apiary_workflow;
 
--- profile is the body of the member's kind 0 event, or NULL. barred is as in access.Barred.
+-- profile is the body of the member's kind 0 event, or NULL.
 CREATE OR REPLACE VIEW workflow.channel_members AS
 SELECT m.community_id, m.channel_id, m.pubkey, m.role, m.added_at, (
     SELECT e.body FROM ingest.events e WHERE e.community_id = m.community_id AND e.id = (
         SELECT a.id FROM ingest.addresses a
-        WHERE a.community_id = m.community_id AND a.kind = 0 AND a.pubkey = m.pubkey AND a.d = '')) AS profile,
-    EXISTS (SELECT FROM ingest.effective_bans b
-        WHERE b.community_id = m.community_id AND b.pubkey = m.pubkey AND NOT b.lapsed OFFSET 0) AS barred
+        WHERE a.community_id = m.community_id AND a.kind = 0 AND a.pubkey = m.pubkey AND a.d = '')) AS profile
 FROM ingest.channel_members m;
 GRANT SELECT ON workflow.channel_members TO apiary_workflow;
 
