@@ -98,7 +98,7 @@ test("an owner offboards an admin and the admin's second key", async ({ owner, n
   await openAdmin(page, "Members");
   await chooseFromMenu(button(page, "Manage Ben"), "Offboard");
   const dialog = page.getByRole("dialog");
-  await expect(dialog.getByRole("listitem")).toHaveText([/Channel launch passes to/]);
+  await expect(dialog.getByRole("listitem")).toHaveText([/Channel launch stays/]);
   await dialog.getByRole("checkbox", { name: /^Build bot/ }).check();
   await submitDialog(page, "Offboard", { Reason: "Left the company" });
 

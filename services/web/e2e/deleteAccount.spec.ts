@@ -5,7 +5,6 @@ import { button, chooseFromMenu, field, openAs, test } from "./fixtures";
 test("a member deletes their account if the community allows it", async ({ owner, newPage }) => {
   const sam = await owner.addMember("Sam Okafor");
   const profiles = () => owner.post<Event[]>("/query", [{ kinds: [Kind.Metadata], authors: [sam.pubkey] }]);
-  await owner.patch("/api/settings", { forbid_vanishing: true });
   const page = await openAs(await newPage(), sam);
   const dialog = page.getByRole("dialog");
   await chooseFromMenu(page.getByTitle("Account"), "Delete account");

@@ -42,6 +42,7 @@ test("an owner closes the community and sets retention within the operator's lim
     expect(await stored()).toMatchObject({ retention_days: 0 });
     await submitDialog(page, "Shorten retention");
     expect(await stored()).toMatchObject({ retention_days: 90 });
+    await expect(page.getByRole("region", { name: "Retention" })).toContainText("older than 90 days");
   });
 
   await test.step("an admin sees the owner's settings, and changes only the others", async () => {

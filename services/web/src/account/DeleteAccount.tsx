@@ -38,9 +38,9 @@ export default function DeleteAccount() {
         return (
           <Form submit="Delete account" button={{ color: "red.9" }} onSubmit={deleteAccount}>
             <Text>
-              This permanently deletes your profile, messages, files, workflows and agents in this community,
-              and the private channels in which you are the last member. You also lose your membership. Other
-              people's replies and quotes, your Git commits and the audit log remain.
+              This permanently deletes your profile, messages, files, workflows and agents in this community.
+              You also lose your membership. Other people's replies and quotes, your Git commits and the audit
+              log remain.
             </Text>
             {relaySigns() && <Text>You may have to sign in again and repeat this step.</Text>}
             <TextInput

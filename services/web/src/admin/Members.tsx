@@ -203,7 +203,7 @@ function confirmBan({ name, pubkey }: Profile) {
     title: `Ban ${name}?`,
     body: (
       <>
-        They and their agents will lose access immediately.
+        They and their agents will lose access immediately. Lifting the ban returns their role and channels.
         <TextInput name="reason" label="Reason" data-autofocus />
       </>
     ),

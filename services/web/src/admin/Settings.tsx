@@ -7,7 +7,7 @@ import { useCommunity } from "../state/community";
 import { loadAccount } from "../state/notifications";
 import { useMyRole } from "../state/people";
 import { openForm, showError, showSuccess } from "../ui/actions";
-import { plural } from "../ui/format";
+import { formatDateTime, plural } from "../ui/format";
 import { Heading, Page } from "../ui/layout";
 import { Async } from "../ui/states";
 import { useUnsavedGuard } from "../ui/useUnsavedGuard";
@@ -36,7 +36,8 @@ const policies = [
   {
     name: "forbid_vanishing",
     label: "Erasing an account",
-    description: "Some Nostr apps can ask the relay to erase all that a person has written.",
+    description:
+      'If allowed, anyone can permanently erase all their messages and files, with "Delete account" in their menu or from another Nostr app. A closed community refuses by default.',
     off: "Allowed",
     on: "Refused",
   },
@@ -208,6 +209,7 @@ function SettingsForm({ settings, store }: Props) {
           max={settings.max_retention_days || maxRetentionDays}
           required={Boolean(settings.max_retention_days)}
         />
+        <PendingRetention {...settings} />
       </Section>
       <Section title="Company policy">
         {policies.map(({ name, off, on, ...text }) => (
@@ -276,6 +278,17 @@ function DefaultChannels({ ids, onChange }: { ids: string[]; onChange(ids: strin
       searchable
       hidePickedOptions
     />
+  );
+}
+
+function PendingRetention({ pending_retention: pending, retention_days: days = 0 }: SettingsView) {
+  if (!pending) return null;
+  const undo = pending.previous_days ? `enter ${pending.previous_days} again` : "empty the field";
+  return (
+    <Text size="sm" data-tone="warn">
+      From {formatDateTime(pending.starts_at)}, history older than {plural(days, "day")} will be deleted
+      permanently. To cancel that, an owner must {undo}.
+    </Text>
   );
 }
 

@@ -70,7 +70,7 @@ function Offboard({ pubkey, onDone }: { pubkey: string; onDone(): void }) {
             )}
             {truncated && <Text data-tone="warn">A list is too long to show in full.</Text>}
             <Text size="xs" c="dimmed">
-              Private channels that you are not in are not shown. One that has no other member is deleted.
+              Private channels that you are not in are not shown. No channel is deleted.
             </Text>
             <TextInput name="reason" label="Reason" />
           </Form>
@@ -81,14 +81,13 @@ function Offboard({ pubkey, onDone }: { pubkey: string; onDone(): void }) {
 }
 
 const label = ({ name, pubkey, role }: OffboardedKey) =>
-  `${name || "No name"} (${role || "banned for now"}, key ending in ${keySuffix(pubkey)})`;
+  `${name || "No name"} (${role}, key ending in ${keySuffix(pubkey)})`;
 
-function fate({ type, successor, successor_name }: Orphan) {
+function fate({ type }: Orphan) {
   if (type === "agent") return "is revoked";
   if (type === "repository") return "stays, and an admin can adopt it";
   if (type !== "channel") return "stops";
-  if (!successor) return "has no owner";
-  return `passes to ${successor_name || `the key ending in ${keySuffix(successor)}`}`;
+  return "stays, and its remaining people or the admins manage it";
 }
 
 function Orphans({ orphans }: { orphans: Orphan[] }) {

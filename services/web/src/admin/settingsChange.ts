@@ -61,7 +61,7 @@ function* risksOf(current: Settings, { access, retention_days: days, legal_hold,
   if (days && days < (current.retention_days || Number.POSITIVE_INFINITY)) {
     yield {
       title: `Delete history after ${plural(days, "day")}?`,
-      body: `Messages and files older than ${plural(days, "day")} will be deleted permanently, including pinned and direct messages. Deletion starts in one hour and repeats daily. Channels that have their own period keep it.`,
+      body: `Messages and files older than ${plural(days, "day")} will be deleted permanently, including pinned and direct messages. Deletion starts in 7 days and repeats daily. Channels that have their own period keep it.`,
       submit: "Shorten retention",
     };
   }

@@ -43,6 +43,8 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
   const starred = stars.use(channel.id);
   const muted = useMuted(channel.id);
   const manages = isManager(role);
+  // A webhook depends on its creator's stored role, so standing in for an owner is not enough.
+  const seesWebhooks = isManager(useChannelRole({ ...channel, standsIn: false }));
   const isGuest = useIsGuest();
   // The last owner cannot leave, and an archived channel cannot be handed over.
   const members = useMembers(channel.archived && channel.role === "owner" && channel.id).data;
@@ -94,7 +96,7 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
             Linked groups
           </Menu.Item>
         )}
-        {channel.type !== "direct" && manages && (
+        {channel.type !== "direct" && seesWebhooks && (
           <Menu.Item leftSection={<Webhook />} onClick={() => openWebhooks(channel)}>
             Incoming webhooks
           </Menu.Item>

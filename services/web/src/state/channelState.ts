@@ -28,6 +28,8 @@ const stateKinds = [Kind.ChannelMetadata, Kind.ChannelPins];
 export interface Membership {
   /** The user's own role. It is undefined unless they have joined. */
   role?: string;
+  /** The user has an owner's powers, because no owner has access. */
+  standsIn?: boolean;
   memberCount: number;
 }
 
@@ -79,7 +81,8 @@ export const backingChannelTtl = "3600";
 const backsHuddle = (event: Event) =>
   tagValue(event, "ttl") === backingChannelTtl && tagsNamed(event, "private").length > 0;
 
-function parseChannel(event: Event, { role, memberCount }: Membership, me: string, pins?: Event): Channel {
+function parseChannel(event: Event, membership: Membership, me: string, pins?: Event): Channel {
+  const { role, standsIn, memberCount } = membership;
   const id = idOf(event);
   const has = (name: string) => tagsNamed(event, name).length > 0;
   const visibility = has("private") ? "private" : "open";
@@ -95,6 +98,7 @@ function parseChannel(event: Event, { role, memberCount }: Membership, me: strin
     restricted: has("restricted"),
     joined: Boolean(role),
     role,
+    standsIn,
     memberCount,
     updatedAt: event.created_at,
     peers: tagValues(event, "p").filter((pubkey) => pubkey !== me),
@@ -301,8 +305,8 @@ export class ChannelState {
     for (const id of ids) {
       const known = this.#memberships.get(id);
       if (serial <= (known?.serial ?? 0)) continue;
-      const { role, member_count = known?.memberCount ?? 0 } = byId.get(id) ?? {};
-      this.#memberships.set(id, { role, memberCount: member_count, serial, loadedAt });
+      const { role, stands_in, member_count = known?.memberCount ?? 0 } = byId.get(id) ?? {};
+      this.#memberships.set(id, { role, standsIn: stands_in, memberCount: member_count, serial, loadedAt });
     }
     this.#publish(ids);
   }

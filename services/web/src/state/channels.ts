@@ -74,6 +74,7 @@ function fromListed({ id, name, type, about = "", topic, role, ...listed }: List
     restricted: Boolean(listed.restricted),
     joined: Boolean(role),
     role,
+    standsIn: listed.stands_in,
     memberCount: listed.member_count,
     updatedAt: 0,
     peers: [],
@@ -122,6 +123,7 @@ export const hasJoined = (channel: Channel) => channel.joined;
 /** Returns the role whose powers the user has. Community admins act as owners, except in conversations. */
 export function useChannelRole(channel?: Channel): string | undefined {
   const moderates = isManager(useMyRole());
+  if (channel?.standsIn) return "owner";
   return channel && moderates && channel.type !== "direct" ? "owner" : channel?.role;
 }
 

@@ -51,7 +51,7 @@ function receive(id: string, event: Event) {
   } else if (tagValue(event, "h")) {
     void reload();
   } else if (tagsNamed(event, "p").find(([, key]) => key === me())?.[2] !== membership?.role) {
-    void reload(); // the user has inherited the channel
+    void reload(); // the operator has appointed the user
   }
 }
 
