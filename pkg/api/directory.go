@@ -125,7 +125,7 @@ type Channel struct {
 	Role string `json:"role,omitempty"`
 	// StandsIn is true if the caller has an owner's powers, because no owner of the channel has access.
 	StandsIn bool `json:"stands_in,omitempty"`
-	// MemberCount includes unclaimed imported authors and banned members.
+	// MemberCount omits banned members and unclaimed imported authors, unless kind 39002 is truncated.
 	MemberCount int `json:"member_count"`
 	// Participants is set only for conversations.
 	Participants []nostr.PubKey `json:"participants,omitempty"`

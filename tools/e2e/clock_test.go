@@ -103,7 +103,7 @@ func TestClock_400DaysAheadDestroysNothing(t *testing.T) {
 	co.count(`INSERT INTO ingest.banned_pubkeys (community_id, pubkey, reason, decided_by, expires_at)
 		VALUES (@community, sha256('a'), '', sha256('b'), now() + interval '7 days')`)
 	c.Set(t, co.host, api.Settings{RetentionDays: new(30)})
-	co.count(`UPDATE ingest.communities SET retention_due_at = now() WHERE id = @community`)
+	co.count(`UPDATE ingest.communities SET retention_due_at = now(), retention_starts_at = NULL WHERE id = @community`)
 	c.Settle(t, co.host)
 	before := co.inventory()
 

@@ -223,6 +223,12 @@ func (c *Cluster) CreateCommunity(tb testing.TB, host, owner string) string {
 	return host
 }
 
+// AllowVanishing lets people erase their history in the community at host, which a closed one refuses by default.
+func (c *Cluster) AllowVanishing(tb testing.TB, host string) {
+	tb.Helper()
+	c.Set(tb, host, api.Settings{ForbidVanishing: new(false)})
+}
+
 // Set changes settings of the community at host, as the operator.
 func (c *Cluster) Set(tb testing.TB, host string, settings api.Settings) {
 	tb.Helper()

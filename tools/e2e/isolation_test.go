@@ -388,6 +388,9 @@ func checkIsolatedVanishing(t *testing.T, x *isolationFixture) {
 	carol := x.join("carol")
 	note := x.publishBoth(carol, nostrtest.Content("carol was here"))
 	byID := nostr.Filter{IDs: []nostr.ID{note.ID}}
+	for _, host := range x.hosts {
+		x.c.AllowVanishing(t, host)
+	}
 	// ALL_RELAYS applies only to the community that receives the request.
 	carol[0].MustPublish(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS"))
 	// A request that names a different community has no effect.

@@ -151,6 +151,7 @@ var matrixColumns = []column{
 		// end the person's memberships.
 		name: "vanished", turn: true, turnLacks: allRights,
 		revoke: func(s *scene) {
+			s.c.AllowVanishing(s, s.host)
 			// The request covers its own second, in which the rows must still be able to publish.
 			s.command(s.dialPerson(), nostr.KindVanish, nostrtest.Tag("relay", "ALL_RELAYS"), aged(time.Minute))
 		},

@@ -177,6 +177,7 @@ func TestMedia(t *testing.T) {
 
 	t.Run("vanish", func(t *testing.T) {
 		d := newMediaClient(t, c, "bob").mustUpload("diary")
+		c.AllowVanishing(t, mediaHost)
 		member.MustPublish(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS"))
 		require.Contains(t, newMediaClient(t, c, "alice").download(d), "not found")
 		jobtest.Eventually(t, func() bool {

@@ -465,6 +465,7 @@ func testPushQueuesNothingInVain(f *notifyFixture) {
 }
 
 func testPushErasure(f *notifyFixture) {
+	f.c.AllowVanishing(f, f.host)
 	f.publish(f.sam, &nostr.Event{Kind: nostr.KindVanish}, nostr.Tag{"relay", "ALL_RELAYS"})
 	f.await(`SELECT NOT EXISTS (SELECT FROM workflow.subscribers WHERE community_id = ` + ofCommunity + `)`)
 	require.Empty(f, f.must(api.GetNotifications.Call(f.Context(), f.sam, api.Empty{})).Devices)

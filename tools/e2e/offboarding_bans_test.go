@@ -77,7 +77,6 @@ func testOperatorsBan(t *testing.T, l *leaver) {
 	require.Equal(t, successor, l.co.session("lea", "after").PubKey())
 }
 
-// The token is Alice's, and no owner may offboard another.
 func testDeactivatedOwner(t *testing.T, l *leaver) {
 	t.Helper()
 	owner := api.MemberRequest{MemberRef: l.member(), Role: "owner"}
@@ -186,5 +185,52 @@ func TestSCIM_DeactivatingEverybodyDestroysNothing(t *testing.T) {
 	require.Equal(t, before, state())
 	for _, old := range credentials {
 		require.Error(t, l.co.read(old))
+	}
+}
+
+func testOwnerlessChannels(t *testing.T, l *leaver) {
+	t.Helper()
+	ctx := t.Context()
+	operator := l.cluster.Operator(t)
+	ref := func(h string) api.OwnerlessRef {
+		return api.OwnerlessRef{CommunityRef: l.member().CommunityRef, Channel: h}
+	}
+	appoint := func(h string, owner nostr.PubKey) error {
+		return errOf(api.AppointChannelOwner.Call(ctx, operator, api.Appointment{OwnerlessRef: ref(h), Owner: owner}))
+	}
+	list := func(p api.PageQuery) api.OwnerlessPage {
+		query := api.OwnerlessQuery{HostQuery: api.HostQuery{Host: l.host}, PageQuery: p}
+		page, err := api.ListOwnerlessChannels.Call(ctx, operator, query)
+		require.NoError(t, err)
+		return page
+	}
+	bob := l.co.as(nostrtest.Key("bob"))
+	l.createChannel("diary", "private")
+	l.send(l.signer, sdk.NewMessage("diary", "dear diary"))
+	require.ErrorContains(t, appoint("diary", bob.PubKey()), "has an owner")
+	require.ErrorContains(t, errOf(api.DeleteOwnerlessChannel.Call(ctx, operator, ref("diary"))), "has an owner")
+
+	l.offboardAsOperator()
+	own, err := api.ListChannels.Call(ctx, l.alice.api, api.ChannelQuery{IDs: []string{"hr", "diary"}})
+	require.NoError(t, err)
+	require.Len(t, own.Channels, 1)
+	require.True(t, own.Channels[0].StandsIn)
+	require.Equal(t, 1, own.Channels[0].MemberCount)
+	first := list(api.PageQuery{Limit: 1})
+	require.Equal(t, []api.OwnerlessChannel{{ID: "diary", Name: "diary-name", Private: true}}, first.Channels)
+	require.Equal(t, "hr", list(api.PageQuery{Cursor: first.Next}).Channels[0].ID)
+
+	agent := l.create(l.alice, api.AgentSettings{Name: "Scout"})
+	for _, unfit := range []nostr.PubKey{l.key.PubKey(), agent.PubKey, nostrtest.PubKey("stranger")} {
+		require.ErrorContains(t, appoint("diary", unfit), "must be a member")
+	}
+	require.NoError(t, appoint("diary", bob.PubKey()))
+	require.Contains(t, l.messagesOf("bob"), "dear diary")
+	require.Contains(t, l.messagesOf("bob"), "operator made")
+	require.NoError(t, errOf(api.DeleteOwnerlessChannel.Call(ctx, operator, ref("hr"))))
+	require.Empty(t, list(api.PageQuery{}).Channels)
+	l.cluster.Settle(t, l.host)
+	for _, action := range []string{"member_set", "deleted"} {
+		require.Regexp(t, `"channel.`+action+`".*"cause":"operator"`, l.co.auditLog())
 	}
 }

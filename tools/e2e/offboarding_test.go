@@ -71,8 +71,6 @@ func TestOffboarding_RevokesEverythingForGood(t *testing.T) {
 			require.Equal(t, l.key.PubKey(), l.co.session("lea", "after").PubKey())
 			require.NoError(t, errOf(l.signer.Publish(t.Context(), sdk.NewMessage("hr", "I am back"))))
 			// With all of her former roles, only a revocation can keep anything from working.
-			l.promote()
-			l.publish(l.alice, sdk.AddMember("hr", l.key.PubKey(), "owner"))
 			for name, works := range made {
 				kind, _, _ := strings.Cut(name, "/")
 				if route != "ban" || !assets[kind].outlivesBan {
@@ -106,6 +104,7 @@ func TestOffboarding(t *testing.T) {
 		"lists the keys that she admitted":          testAdmittedKeys,
 		"finds admissions in an earlier audit log":  testEarlierAdmissions,
 		"previews only what the caller may read":    testOffboardingPreview,
+		"leaves her channels to others":             testOwnerlessChannels,
 		"needs a higher role":                       testOffboardingRoles,
 		"keeps bans and deactivations apart":        testRefusalsAreIndependent,
 		"keeps the expiry of a temporary ban":       testDeactivationKeepsExpiry,
@@ -229,7 +228,7 @@ func testOffboardingRoles(t *testing.T, l *leaver) {
 	l.offboardAsOperator()
 	require.Error(t, errOf(l.co.trySession("lea")))
 	require.NoError(t, l.co.reinstate("lea"))
-	require.Equal(t, "member", l.co.mustLink(l.key, "lea").Role)
+	require.Equal(t, "owner", l.co.mustLink(l.key, "lea").Role)
 }
 
 func testRefusalsAreIndependent(t *testing.T, l *leaver) {

@@ -92,6 +92,7 @@ func (o *leaverScene) writeWithOldKey() {
 	key := o.key("bob")
 	o.oldKey = key.PubKey()
 	o.mustLink(key, "bob")
+	o.c.AllowVanishing(o, o.host)
 	old := signedIn{Client: o.as(key)}
 	o.publish(old.Client, sdk.JoinChannel("team", ""))
 	o.publish(old.Client, &nostr.Event{
@@ -100,6 +101,7 @@ func (o *leaverScene) writeWithOldKey() {
 	})
 	o.c.Settle(o, o.host)
 	o.mustLink(key, "bob")
+	o.c.AllowVanishing(o, o.host)
 	o.must(old.UpdateProfile(o.Context(), sdk.ProfileUpdate{Name: new(o.mark("oldprofile"))}))
 	o.publish(old.Client, sdk.NewMessage("team", o.mark("oldmessage")))
 	o.publish(o.tokenOf(old), sdk.NewMessage("team", o.mark("relaysigned")))

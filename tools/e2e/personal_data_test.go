@@ -278,7 +278,7 @@ func continuesErasureAfterCrash(co *company) {
 }
 
 func deletesOwnAccount(co *company) {
-	co.c.Set(co, co.host, api.Settings{ForbidVanishing: new(false)})
+	co.c.AllowVanishing(co, co.host)
 	bob := co.session("bob", "")
 	co.c.PutMember(co, co.host, user(co.T, "ada"))
 	for _, person := range []*sdk.Client{bob.Client, co.as(co.key("ada"))} {
@@ -299,7 +299,7 @@ func deletesOwnAccount(co *company) {
 }
 
 func guardsReplacedKeys(co *company) {
-	co.c.Set(co, co.host, api.Settings{ForbidVanishing: new(false)})
+	co.c.AllowVanishing(co, co.host)
 	co.c.PutMember(co, co.host, user(co.T, "ada"))
 	ownKey := co.key("ada's next")
 	co.replaceKey(co.key("ada").PubKey(), ownKey)
@@ -317,9 +317,10 @@ func guardsReplacedKeys(co *company) {
 }
 
 func signsNoVanishRequest(co *company) {
-	co.c.Set(co, co.host, api.Settings{ForbidVanishing: new(false)})
+	co.c.AllowVanishing(co, co.host)
 	vanish := func(as *sdk.Client) error {
-		return errOf(as.Publish(co.Context(), &nostr.Event{Kind: nostr.KindVanish, Tags: nostr.Tags{{"relay", "ALL_RELAYS"}}}))
+		request := &nostr.Event{Kind: nostr.KindVanish, Tags: nostr.Tags{{"relay", "ALL_RELAYS"}}}
+		return errOf(as.Publish(co.Context(), request))
 	}
 	require.ErrorContains(co, vanish(co.session("bob", "").Client), "does not sign")
 	require.NoError(co, vanish(co.as(co.signIn("bob"))))
@@ -360,7 +361,7 @@ func guardsAccountDeletion(co *company) {
 	requireRefusal(co.T, deleteAs(co.deviceOf(bob)), http.StatusForbidden, errcode.RecentSignInRequired)
 
 	require.ErrorContains(co, deleteAs(bob), "keeps its records")
-	co.c.Set(co, co.host, api.Settings{ForbidVanishing: new(false)})
+	co.c.AllowVanishing(co, co.host)
 	co.count(`UPDATE ingest.credentials SET created_at = now() - interval '11 minutes' WHERE community_id = @community`)
 	requireRefusal(co.T, deleteAs(bob), http.StatusForbidden, errcode.RecentSignInRequired)
 	require.NoError(co, co.read(bob.Client))

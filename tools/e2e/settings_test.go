@@ -3,6 +3,7 @@ package e2e_test
 import (
 	"net/http"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/google/uuid"
@@ -143,4 +144,16 @@ func testSettingsAudit(f *settingsFixture) {
 	log := awaitAudit(f.T, f.c, f.host, user(f.T, "owner"),
 		by("admin")+`"downloads":"public"`, by("owner")+`"retention_days":"45"`, `"max_retention_days":"400"`)
 	require.NotContains(f, log, "marmalade")
+}
+
+func TestDoctor_ReportsAShorterRetentionPeriod(t *testing.T) {
+	t.Parallel()
+	c := e2e.New(t)
+	host := c.CreateCommunity(t, "records.example", "alice")
+	for _, days := range []int{30, 0} {
+		c.Set(t, host, api.Settings{RetentionDays: &days})
+		status, err := api.GetStatus.Call(t.Context(), c.Operator(t), api.StatusQuery{Diagnose: true})
+		require.NoError(t, err)
+		require.Equal(t, days > 0, strings.Contains(string(status), "a shorter retention period for "+host))
+	}
 }

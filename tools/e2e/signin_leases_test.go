@@ -140,6 +140,7 @@ func requiresSignIn(co *company) {
 	// Someone who leaves cannot keep a way in by cutting their agent loose first.
 	early := co.dial("early")
 	early.MustPublish(nostrtest.Kind(nostr.KindRevokeAgent), pTag(user(co.T, "agent")))
+	co.c.AllowVanishing(co, co.host)
 	early.MustPublish(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS"))
 	co.expire()
 	co.configure(func(p *api.Provider) { p.Required = true })

@@ -55,6 +55,7 @@ func requiresMemberGroupsForGuests(co *company) {
 
 func shortensLeaseOnVanish(co *company) {
 	co.mustLink(co.key("ada"), "ada")
+	co.c.AllowVanishing(co, co.host)
 	co.dial("ada").MustPublish(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS"))
 	require.Less(co, co.leaseLeft(co.key("ada")), 10*time.Minute)
 }

@@ -147,6 +147,7 @@ func TestAPITokens(t *testing.T) {
 	}
 	_, body := e2e.Post(t, c.Gateway(0), host, "carol", "/api/tokens", `{"name":"x",`+read+`}`)
 	require.Contains(t, body, "too many API tokens")
+	c.AllowVanishing(t, host)
 	e2e.DialHost(t, c.Gateway(0), host, "carol").MustPublish(nostrtest.Kind(nostr.KindVanish),
 		nostrtest.Tag("relay", "ALL_RELAYS"))
 	require.Equal(t, http.StatusUnauthorized, query(host, bearer(reader)), "vanished")

@@ -318,7 +318,7 @@ var schemaProbes = []probe{
 	},
 }
 
-var probes = slices.Concat(keyProbes, readerProbes, schemaProbes)
+var probes = slices.Concat(keyProbes, banProbes, readerProbes, schemaProbes)
 
 type querier interface {
 	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
@@ -405,6 +405,7 @@ SELECT name FROM (
     UNION ALL
     SELECT pronamespace::regnamespace || '.' || proname, pg_get_functiondef(oid) FROM pg_proc
     WHERE pronamespace::regnamespace::text !~ '^(pg_|information_)' AND prokind = 'f'
+        AND proname !~ '^convert_\d+$' -- a migration's conversion decides no access
 ) AS objects
 WHERE definition ~ 'ingest\.(banned_pubkeys|timeouts|vanished|community_members|effective_\w+)(_by_\w+)?\y'`)
 	names, err := pgx.CollectRows(rows, pgx.RowTo[string])

@@ -62,7 +62,7 @@ func recordRelease(t *testing.T) {
 
 // usedRelay adds a community. Search has read its first two events.
 const usedRelay = `
-INSERT INTO ingest.communities (name, declared) VALUES ('Old', '{name}');
+INSERT INTO ingest.communities (name, declared) VALUES ('Old', '{name,forbid_vanishing}');
 INSERT INTO ingest.community_hosts VALUES ('old.example', 1);
 INSERT INTO ingest.channels (community_id, h, created_by, widened_at) VALUES (1, 'hall', sha256('ann'), now());
 INSERT INTO ingest.people (community_id, pubkey, name, appointed) VALUES (1, sha256('ann'), 'Ann', true);

@@ -90,6 +90,10 @@ SELECT m.community_id, m.channel_id, m.pubkey, m.role, m.added_at, (
 FROM ingest.channel_members m;
 GRANT SELECT ON workflow.channel_members TO apiary_workflow;
 
+-- The keys whose memberships count for nothing, as in access.Barred.
+CREATE OR REPLACE VIEW workflow.barred_keys AS SELECT community_id, pubkey FROM ingest.effective_bans WHERE NOT lapsed;
+GRANT SELECT ON workflow.barred_keys TO apiary_workflow;
+
 -- Pairs each moderator with every channel but conversations. It does not check access, so use it
 -- together with workflow.channel_role.
 CREATE OR REPLACE VIEW workflow.channel_moderators AS

@@ -3,6 +3,9 @@
 
 -- +goose Up
 
+-- The number of members whom the latest signed list omits, such as the banned. It is 0 if that list was cut.
+ALTER TABLE ingest.channels ADD unlisted_count integer NOT NULL DEFAULT 0;
+
 -- +goose StatementBegin
 CREATE FUNCTION public.convert_00340(community bigint) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
@@ -62,6 +65,10 @@ BEGIN
     JOIN ingest.identity_providers i USING (community_id)
     WHERE p.community_id = community AND NOT p.active
     ON CONFLICT DO NOTHING;
+
+    UPDATE ingest.channels SET members_due_at = now() WHERE community_id = community AND type <> 'dm' AND id IN (
+        SELECT channel_id FROM ingest.channel_members JOIN ingest.banned_pubkeys USING (community_id, pubkey)
+        WHERE community_id = community);
 END
 $$;
 -- +goose StatementEnd

@@ -134,7 +134,7 @@ func TestHold_OutlastsItsEndByTheGracePeriod(t *testing.T) {
 func TestHold_PausesRetention(t *testing.T) {
 	f := newHoldFixture(t)
 	f.Set(`{"legal_hold":true,"retention_days":1}`)
-	f.Exec(`UPDATE ingest.communities SET retention_due_at = now() WHERE id = $1`)
+	f.Exec(`UPDATE ingest.communities SET retention_due_at = now(), retention_starts_at = NULL WHERE id = $1`)
 	sweep := func() bool {
 		_, found, err := (&retention.Server{DB: f.Events, Communities: f.Communities}).Sweep(t.Context())
 		require.NoError(t, err)

@@ -60,7 +60,15 @@ func (f retentionFixture) set(channel string, days int32, preview bool) (result 
 	return result
 }
 
+// pass lets time pass for the periods that have yet to start.
+func (f retentionFixture) pass(d time.Duration) {
+	for _, table := range []string{"communities", "channels"} {
+		f.exec(`UPDATE ingest.`+table+` SET retention_starts_at = retention_starts_at - $1::interval`, d)
+	}
+}
+
 func (f retentionFixture) makeDue() {
+	f.pass(api.RetentionDelay)
 	f.exec(`UPDATE ingest.communities SET retention_due_at = now() WHERE retention_due_at IS NOT NULL`)
 }
 
@@ -198,7 +206,7 @@ func TestLag_GrowsUntilSweepFinishes(t *testing.T) {
 // confirmAgo makes it look as if the database's clock had jumped ahead by the given interval.
 func (f retentionFixture) confirmAgo(interval string) {
 	f.exec(`INSERT INTO public.apiary_clock VALUES (1, now() - $1::interval, now() - $1::interval)`, interval)
-	f.exec(`UPDATE ingest.communities SET retention_due_at = public.confirmed_now()`)
+	f.exec(`UPDATE ingest.communities SET retention_due_at = public.confirmed_now(), retention_starts_at = NULL`)
 }
 
 func TestSweep_GoesByTheConfirmedTime(t *testing.T) {
@@ -259,6 +267,7 @@ func TestSweep_KeepsThePreviousPeriodAtFirst(t *testing.T) {
 			for _, age := range []int{60, 120} {
 				f.MustAccept(f.Chat("owner", "a", "old", nostrtest.CreatedAt(time.Now().AddDate(0, 0, -age).Unix())))
 			}
+			f.pass(api.RetentionDelay - time.Hour)
 			f.exec(`UPDATE ingest.communities SET retention_due_at = now()`)
 			deleted, _, err := f.server.Sweep(t.Context())
 			require.NoError(t, err)
@@ -266,4 +275,15 @@ func TestSweep_KeepsThePreviousPeriodAtFirst(t *testing.T) {
 			require.EqualValues(t, 1, f.sweep().Events)
 		})
 	}
+}
+
+func TestSweep_RepeatsUntilAFirstPeriodStarts(t *testing.T) {
+	f := newRetentionFixture(t)
+	f.MustAccept(f.Chat("owner", "a", "old"))
+	f.set("", 30, false)
+	f.exec(`UPDATE ingest.communities SET retention_due_at = now()`)
+	deleted, _, err := f.server.Sweep(t.Context())
+	require.NoError(t, err)
+	require.Zero(t, deleted)
+	require.Positive(t, f.sweep().Events)
 }

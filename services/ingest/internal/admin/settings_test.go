@@ -127,7 +127,8 @@ func TestUpdate_RequiresRoleOfEachField(t *testing.T) {
 	want.Quotas = nil
 	want.AllowTakeover = nil
 	want.AllowLoneTransfer = nil
-	require.Equal(t, api.SettingsView{Settings: want, Editable: []string{}}, f.get("bob"))
+	pending := f.get("owner").PendingRetention
+	require.Equal(t, api.SettingsView{Settings: want, Editable: []string{}, PendingRetention: pending}, f.get("bob"))
 }
 
 func TestUpdate_OnlyTheOperatorEndsALegalHold(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
@@ -125,4 +126,17 @@ INSERT INTO ingest.group_members (community_id, handle, pubkey) SELECT community
 	f.unlink(design)
 	require.Zero(t, f.Count(fromGroup))
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.group_grants`))
+}
+
+func TestGroups_AddABannedMemberOnlyAfterTheBan(t *testing.T) {
+	f := newGroupFixture(t)
+	f.create("late")
+	f.add("late", "bob")
+	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("bob")))
+	f.link("late")
+	const sql = `SELECT count(*) FROM ingest.channel_members WHERE pubkey = $1`
+	require.Zero(t, f.Count(sql, storetest.Key("bob")))
+	f.Moderate(moderation.UnbanPubKey(nostrtest.PubKey("bob")))
+	f.SettleGroups()
+	require.Equal(t, 1, f.Count(sql, storetest.Key("bob")))
 }

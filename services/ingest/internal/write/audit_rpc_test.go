@@ -76,6 +76,9 @@ var unaudited = map[string]string{
 	api.AcceptJoinPolicy.Route.Pattern: "stateless",
 	api.ReconnectClients.Route.Pattern: "stateless",
 	api.PreviewRetention.Route.Pattern: "read-only",
+
+	api.AppointChannelOwner.Route.Pattern:    "covered by e2e.TestOffboarding",
+	api.DeleteOwnerlessChannel.Route.Pattern: "covered by e2e.TestOffboarding",
 }
 
 // rpcCall is a gRPC method or an HTTP operation, bound to a request.

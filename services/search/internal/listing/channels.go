@@ -46,7 +46,7 @@ SELECT ch.position, ch.h AS id, ch.name, ch.type, ch.about, ch.topic, ch.visibil
         OR ch.visibility = 'private' AS restricted, coalesce(ch.ttl_seconds, 0) AS ttl,
     `+access.ChannelRole("@community", "ch.id", self)+` AS role,
     `+access.StandsIn("@community", "ch", self)+` AS stands_in,
-    coalesce(ch.member_count, (SELECT count(*) `+membersOf("ch.id")+`)) AS member_count,
+    coalesce(ch.member_count, (SELECT count(*) `+membersOf("ch.id")+`)) - ch.unlisted_count AS member_count,
     CASE WHEN ch.type = 'dm' THEN ARRAY(SELECT m.pubkey `+membersOf("ch.id")+`
         ORDER BY m.pubkey) END AS participants
 FROM (

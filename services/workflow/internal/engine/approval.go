@@ -28,7 +28,9 @@ type membersWithRoleArgs struct {
 // sqlMembersWithRole unless it is empty, @group is a group that the members must also belong to.
 var sqlMembersWithRole = stmt.Query[membersWithRoleArgs, string](`
 SELECT encode(m.pubkey, 'hex') FROM workflow.channel_members m
-WHERE m.community_id = @community AND m.channel_id = @channel_id AND m.role = ANY (@roles) AND NOT m.barred
+WHERE m.community_id = @community AND m.channel_id = @channel_id AND m.role = ANY (@roles)
+    AND NOT EXISTS (SELECT FROM workflow.barred_keys b
+        WHERE b.community_id = @community AND b.pubkey = m.pubkey OFFSET 0)
     AND (@group::text = '' OR EXISTS (SELECT FROM workflow.group_members g
         WHERE g.community_id = @community AND g.handle = @group AND g.pubkey = m.pubkey OFFSET 0))
 ORDER BY m.added_at LIMIT @limit`, stmt.Uses("channel_members_pkey"))

@@ -23,9 +23,10 @@ type profilesRow struct {
 }
 
 var sqlProfiles = stmt.Query2[tenant.ID, int64, profilesRow](`
-SELECT encode(pubkey, 'hex') AS key, profile FROM workflow.channel_members
-WHERE community_id = $1 AND channel_id = $2 AND NOT barred ORDER BY added_at LIMIT 5000`,
-	stmt.Uses("channel_members_pkey"))
+SELECT encode(pubkey, 'hex') AS key, profile FROM workflow.channel_members m
+WHERE community_id = $1 AND channel_id = $2
+    AND NOT EXISTS (SELECT FROM workflow.barred_keys b WHERE b.community_id = $1 AND b.pubkey = m.pubkey OFFSET 0)
+ORDER BY added_at LIMIT 5000`, stmt.Uses("channel_members_pkey"))
 
 // resolveMentions sets r.Mentions to the channel members that text names as @Name. Clients and
 // agents are notified only by p tags. It also sets r.Prompts and r.Missed.

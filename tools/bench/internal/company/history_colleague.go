@@ -150,6 +150,7 @@ func (h *ageRun) erase(ctx context.Context) {
 		h.Finished = false
 		h.check(h.db.server.saveProgress(ctx, h.age))
 	}
+	one[bool](ctx, h.run, `UPDATE ingest.communities SET forbid_vanishing = false RETURNING true`)
 	bot := h.as(ctx, corpus.Bot)
 	key := bot.Config.PubKey()
 	before := one[int64](ctx, h.run, sqlBotEvents, key[:])

@@ -41,8 +41,19 @@ SELECT m.pubkey, m.role, `+position+` AS at `+membersOf("@channel_id")+`
 ORDER BY `+position+` LIMIT @limit`, stmt.Uses("channel_members_order"),
 	stmt.ScansCommunity("archived_identities", "banned_pubkeys"))
 
-var sqlSetLastListed = stmt.Exec3[tenant.ID, int64, []byte](`
-UPDATE ingest.channels SET last_listed = $3 WHERE community_id = $1 AND id = $2 AND last_listed IS DISTINCT FROM $3`)
+type recordListArgs struct {
+	Community tenant.ID
+	ChannelID int64
+	Last      []byte
+	Length    int
+}
+
+// listState is the last_listed and the unlisted_count of a channel whose member list has just been signed.
+const listState = `(@last::bytea, CASE WHEN @last::bytea IS NULL THEN coalesce(member_count - @length, 0) ELSE 0 END)`
+
+var sqlRecordList = stmt.Exec[recordListArgs](`
+UPDATE ingest.channels SET (last_listed, unlisted_count) = ` + listState + `
+WHERE community_id = @community AND id = @channel_id AND (last_listed, unlisted_count) IS DISTINCT FROM ` + listState)
 
 var sqlMarkSnapshotDue = stmt.Exec2[tenant.ID, int64](`
 UPDATE ingest.channels SET snapshot_due = true WHERE community_id = $1 AND id = $2 AND NOT snapshot_due`)
@@ -145,11 +156,11 @@ func emitSnapshotNow(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapsho
 		return nil
 	}
 	emitMembers(tx, ch, list)
-	var last []byte
+	state := recordListArgs{Community: tx.Community, ChannelID: ch.ID, Length: len(list)}
 	if len(list) == MaxMembersListed {
-		last = list[len(list)-1].position
+		state.Last = list[len(list)-1].position
 	}
-	return tx.Run(ctx, "record end of member list", sqlSetLastListed(tx.Community, ch.ID, last))
+	return tx.Run(ctx, "record end of member list", sqlRecordList(state))
 }
 
 type member struct {
