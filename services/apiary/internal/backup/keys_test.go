@@ -2,7 +2,9 @@ package backup
 
 import (
 	"bytes"
+	"fmt"
 	"io"
+	"strings"
 	"testing"
 
 	"filippo.io/age"
@@ -97,4 +99,15 @@ func TestRestore_KeepsTheStatesOfKeys(t *testing.T) {
 	target.exec(`TRUNCATE ingest.relay_keys, ingest.escrow_secrets, ingest.operator_keys, audit.signing_keys`)
 	target.rotateTo("old")
 	require.ErrorContains(t, target.restore(archive.Bytes()), "was retired before the backup")
+}
+
+func TestRestore_NamesAnEscrowSecretThatTheRelayLacks(t *testing.T) {
+	source := newSource(t)
+	source.addPeople()
+	target := newRelay(t, pgtest.URL(t))
+	target.rotateTo("old", "new")
+	var warnings strings.Builder
+	target.Warnf = func(format string, args ...any) { fmt.Fprintf(&warnings, format, args...) }
+	require.NoError(t, target.restore(source.backup("")))
+	require.Contains(t, warnings.String(), "to --ingest.escrow-secret, after the current one")
 }

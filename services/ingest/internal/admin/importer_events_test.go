@@ -159,3 +159,26 @@ func TestExport_SurvivesImport(t *testing.T) {
 		require.ElementsMatch(t, ev.Tags, copied[k].Tags, "kind %d", k)
 	}
 }
+
+func TestImport_RejectsWhatADeletedChannelWouldSwallow(t *testing.T) {
+	t.Parallel()
+	f := newImportFixture(t)
+	f.mustApply(f.hall()...)
+	old := f.message("hall", "old")
+	f.importEvents(old)
+	f.MustSend("ann", nostr.KindDeleteChannel, "hall")
+	require.Equal(t, []string{"REJECTED", "REJECTED"}, f.importEvents(old, f.message("hall", "new")))
+	require.NotContains(t, f.exportEvents(), old)
+	require.NotContains(t, f.exportState(), nostr.KindChannelMetadata)
+}
+
+// Every lease has ended in a copy that was restored beside its original.
+func TestExport_KeepsChannelMembersWhoMustSignIn(t *testing.T) {
+	t.Parallel()
+	f := newImportFixture(t)
+	f.mustApply(f.hall()...)
+	f.Exec(`INSERT INTO ingest.leases (community_id, pubkey) VALUES ($1, $2)`, storetest.Key("ben"))
+	state := f.exportState()
+	require.Contains(t, string(nostrtest.Raw(state[nostr.KindChannelMembers])), hexKey("ben"))
+	require.NotContains(t, string(nostrtest.Raw(state[nostr.KindRelayMembers])), hexKey("ben"))
+}
