@@ -131,6 +131,6 @@ type HoldPage struct {
 type HoldRecord struct {
 	Event      json.RawMessage `json:"event"`
 	ReceivedAt time.Time       `json:"received_at"`
-	// DeletedAt is when the event was deleted or replaced. It is absent if the event is still stored.
+	// DeletedAt is when the event was deleted or replaced. It is absent for any other event.
 	DeletedAt *time.Time `json:"deleted_at,omitempty"`
 }

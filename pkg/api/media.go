@@ -37,11 +37,12 @@ var (
 	GetMediaUsage = define[Empty, blossom.Usage](Route{
 		Pattern: "GET /api/media/usage", Service: Media, Caller: Moderator,
 	})
-	// BlockBlob deletes a file and rejects further uploads of it. The file need not exist.
+	// BlockBlob hides a file, which is erased after 30 days, and rejects further uploads of it. The status is 404
+	// unless the caller can read the file, or one of its readers has reported it.
 	BlockBlob = define[BlobRef, Blocked](Route{
 		Pattern: "PUT /api/media/blocked/{blob}", Service: Media, Caller: Moderator,
 	})
-	// UnblockBlob allows a blocked file to be uploaded again.
+	// UnblockBlob allows a blocked file to be uploaded again, and serves it again unless it has been erased.
 	UnblockBlob = define[BlobRef, Blocked](Route{
 		Pattern: "DELETE /api/media/blocked/{blob}", Service: Media, Caller: Moderator,
 	})

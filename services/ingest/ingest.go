@@ -34,6 +34,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/personaldata"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/retention"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/trash"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
@@ -116,6 +117,7 @@ type Service struct {
 	keyTransfers *keytransfer.Store
 	names        *names.Server
 	holds        *retention.Holds
+	trash        *trash.Server
 	personalData *personaldata.Server
 	eventQuota   *eventquota.Counter
 	groups       *groups.Store

@@ -7,6 +7,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
@@ -29,14 +30,15 @@ const (
 	reminderPage = 100
 	vanishPage   = 16 // users
 	erasurePage  = 16 // communities
+	trashPage    = 16
 	groupPage    = 16 // communities
 )
 
 const (
 	// pruneGrace keeps expired rows a little longer, for processes whose clocks are behind.
 	pruneGrace = 5 * time.Minute
-	// deletedChannelGrace is how long a deleted channel's events are kept, so that resubmissions are
-	// rejected as duplicates.
+	// deletedChannelGrace is how long the events of a channel that bypasses the trash are kept, so that
+	// resubmissions are rejected as duplicates.
 	deletedChannelGrace = time.Hour
 	// purgeTimeout limits one step of a community purge. The lease is longer, so only a crashed or
 	// disconnected replica loses it.
@@ -90,6 +92,11 @@ func (s *Service) jobs() []lifecycle.Job {
 		{
 			Name: "erased-copies", Interval: time.Minute, Wake: s.erased.Fired,
 			Step: lifecycle.UntilEmpty(erasurePage, s.personalData.SweepCopies),
+		},
+		{
+			Name: "trash", Interval: time.Minute,
+			Step: lifecycle.Paced(lifecycle.UntilEmpty(trashPage,
+				s.sweep("items in the trash", api.TrashPeriod, s.trash.Sweep))),
 		},
 		{Name: "deleted-communities", Interval: 5 * time.Second, Wake: s.deleted.Fired, Step: s.purgeCommunity},
 		{Name: "member-lists", Interval: 2 * time.Second, Step: lifecycle.Sequence(

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/trash"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/workflows"
@@ -82,6 +83,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.retention = &retention.Server{DB: s.store, Communities: s.communities, Log: s.log}
 	s.eventQuota = &eventquota.Counter{DB: s.store, DefaultQuota: s.cfg.CommunityQuota}
 	s.holds = &retention.Holds{DB: s.store, Communities: s.communities, OnExport: s.metrics.recordHoldExport}
+	s.trash = &trash.Server{DB: s.store, Communities: s.communities}
 	s.personalData = &personaldata.Server{DB: s.store, Communities: s.communities, Wake: func() {
 		s.vanished.Fire()
 		s.erased.Fire()

@@ -26,7 +26,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore/marker"
-	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
@@ -154,10 +153,7 @@ func (s *Service) jobs() []lifecycle.Job {
 	job := func(name string, timeout time.Duration, step lifecycle.Step) lifecycle.Job {
 		return lifecycle.Job{Name: name, Interval: jobInterval, Retry: jobInterval, Timeout: timeout, Step: redacted(step)}
 	}
-	shared := s.replicas.Divide(
-		job("garbage", jobTimeout, s.collect),
-		job("deleted-repositories", jobTimeout, lifecycle.Once(s.deleteRepositories)),
-	)
+	shared := s.replicas.Divide(job("garbage", jobTimeout, s.collect))
 	resetter := &clock.Resetter{DB: s.catalog.DB, Log: s.log, Resets: catalog.Resets()}
 	return append(shared,
 		job("marker", jobTimeout, lifecycle.Once(s.markStore)),
@@ -203,10 +199,4 @@ func (s *Service) collect(ctx context.Context) (more bool, err error) {
 	deleted, err := s.catalog.Collect(ctx)
 	clock.LogSweep(ctx, s.log, slog.LevelInfo, "unreferenced objects", deleted)
 	return deleted > 0, err
-}
-
-func (s *Service) deleteRepositories(ctx context.Context) error {
-	deleted, err := s.catalog.DeleteOrphans(ctx)
-	clock.LogSweep(ctx, s.log, telemetry.LevelNotice, "deleted repositories", deleted)
-	return err
 }

@@ -25,6 +25,13 @@ BEGIN
 END
 $$;
 
+-- The expires_at of an event after it is hidden or shown again (ADR 205). A hidden event has a negative value, so
+-- it has expired for every reader. The magnitude keeps its real expiry, and the highest one stands for NULL.
+CREATE OR REPLACE FUNCTION ingest.expiry(expires_at bigint, hidden boolean) RETURNS bigint
+LANGUAGE sql IMMUTABLE PARALLEL SAFE
+RETURN CASE WHEN hidden THEN -coalesce(abs(expires_at), 9223372036854775807)
+    ELSE nullif(abs(expires_at), 9223372036854775807) END;
+
 -- Returns the JSON in a body. It is slow, and meant for operators; services use commitlog.Unpack.
 CREATE OR REPLACE FUNCTION ingest.unpack(body bytea) RETURNS text LANGUAGE plpgsql IMMUTABLE STRICT AS $$
 DECLARE
@@ -223,7 +230,7 @@ END
 $$;
 
 CREATE OR REPLACE TRIGGER mark_widened BEFORE UPDATE OF visibility, closed ON ingest.channels FOR EACH ROW
-WHEN (NEW.visibility = 'open' AND (OLD.visibility = 'private' OR OLD.closed AND NOT NEW.closed)
+WHEN (NEW.visibility = 'open' AND (OLD.visibility = 'private' OR OLD.closed AND NOT NEW.closed) AND OLD.deleted_at IS NULL
     AND current_setting('apiary.restoring', true) IS DISTINCT FROM 'on')
 EXECUTE FUNCTION ingest.mark_widened();
 

@@ -182,7 +182,7 @@ REVOKE ALL ON FUNCTION commitlog.own_consumer FROM PUBLIC;
 -- kinds is NULL for all kinds. The types of rows are:
 --
 --   event    seq and the event's columns
---   removed  the same, for an event that is no longer stored
+--   removed  the same, for an event that is hidden or no longer stored
 --   reminder the same without a body, for a reminder that has come due (only if kinds lists its kind)
 --   audit    a row of audit_records: seq is its after_seq, ref its id and body its records
 --   batch    follows the entries of a community: they cover the log from ref, which is NULL without a
@@ -239,7 +239,8 @@ BEGIN
                 -- Once a channel is gone, only the event's tags name it.
                 CASE WHEN with_bodies OR q.type = 'audit' OR (q.channel_id IS NOT NULL AND c.h IS NULL) THEN q.body END
             FROM (
-                SELECT 'event' AS type, e.seq, NULL::bigint AS ref, NULL::bigint AS letter, e.committed_at,
+                SELECT CASE WHEN e.expires_at < 0 THEN 'removed' ELSE 'event' END AS type,
+                    e.seq, NULL::bigint AS ref, NULL::bigint AS letter, e.committed_at,
                     e.created_at, e.kind, e.channel_id, e.id, e.pubkey, e.traceparent, e.origin, e.body
                 FROM ingest.events e
                 WHERE e.community_id = wanted AND e.seq > after AND e.seq <= upto

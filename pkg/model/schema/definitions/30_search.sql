@@ -53,8 +53,8 @@ END
 $$;
 REVOKE ALL ON FUNCTION search.record_deletion FROM PUBLIC;
 
--- The kinds are the searchable ones and edits.
-CREATE OR REPLACE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW
+-- The kinds are the searchable ones and edits. An event that is hidden or restored is indexed again.
+CREATE OR REPLACE TRIGGER record_deletion AFTER DELETE OR UPDATE OF expires_at ON ingest.events FOR EACH ROW
 WHEN (OLD.kind IN (0, 1, 9, 11, 1063, 1111, 1618, 1621, 30023, 40002, 40003, 40008, 40100, 45001, 45003))
 EXECUTE FUNCTION search.record_deletion();
 

@@ -4,7 +4,7 @@
 -- =====
 
 -- The uploads that may be read. It hides those of a vanished user (NIP-62) without waiting for the
--- purge, and those of a blocked file, which remain only while a legal hold keeps them.
+-- purge, and those of a blocked file, which remain until ingest erases it.
 CREATE OR REPLACE VIEW media.live_uploads AS
 SELECT community_id, sha256, pubkey, quota_bytes, signed_at, uploaded_at, credential FROM media.uploads u
 WHERE NOT EXISTS (SELECT FROM ingest.vanished v
@@ -34,26 +34,45 @@ $$;
 REVOKE ALL ON FUNCTION media.lock_community FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION media.lock_community TO apiary_media;
 
--- Removes a blob for all of its uploaders and blocks its hash. Ingest calls it to resolve a report.
-CREATE OR REPLACE FUNCTION media.block_blob(community bigint, hash bytea) RETURNS void
+-- Hides a blob from everybody and blocks its hash. Ingest calls it to resolve a report.
+CREATE OR REPLACE FUNCTION media.block_blob(community bigint, hash bytea, actor bytea) RETURNS void
 LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
     SELECT media.lock_community(community);
-    INSERT INTO media.blocked VALUES (community, hash) ON CONFLICT DO NOTHING;
-    DELETE FROM media.uploads WHERE community_id = community AND sha256 = hash
-        AND NOT EXISTS (SELECT FROM ingest.communities WHERE id = community AND legal_hold);
+    INSERT INTO media.blocked (community_id, sha256, blocked_by) VALUES (community, hash, actor) ON CONFLICT DO NOTHING;
 $$;
 REVOKE ALL ON FUNCTION media.block_blob FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION media.block_blob TO apiary_media, apiary_ingest;
 
--- Deletes the files that were blocked during a legal hold, unless the hold is still on.
-CREATE OR REPLACE FUNCTION media.release_blocked(community bigint) RETURNS void
-LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    SELECT count(media.block_blob(community, b.sha256)) FROM media.blocked b
-    WHERE b.community_id = community
-        AND EXISTS (SELECT FROM media.uploads u WHERE u.community_id = community AND u.sha256 = b.sha256 OFFSET 0);
+-- The blocked blobs that can still be restored.
+CREATE OR REPLACE VIEW media.hidden_blobs AS
+SELECT k.community_id, k.sha256, k.blocked_at, k.blocked_by FROM media.blocked k
+WHERE EXISTS (SELECT FROM media.blobs b WHERE b.community_id = k.community_id AND b.sha256 = k.sha256 OFFSET 0);
+GRANT SELECT ON media.hidden_blobs TO apiary_ingest;
+
+-- Serves a hidden blob again, and returns whether there was one.
+CREATE OR REPLACE FUNCTION media.restore_blob(community bigint, hash bytea) RETURNS boolean
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    PERFORM media.lock_community(community);
+    DELETE FROM media.hidden_blobs WHERE community_id = community AND sha256 = hash;
+    RETURN FOUND;
+END
 $$;
-REVOKE ALL ON FUNCTION media.release_blocked FROM PUBLIC;
-GRANT EXECUTE ON FUNCTION media.release_blocked TO apiary_ingest;
+REVOKE ALL ON FUNCTION media.restore_blob FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION media.restore_blob TO apiary_ingest;
+
+-- Deletes a hidden blob, and returns whether there was one. Its hash stays blocked.
+CREATE OR REPLACE FUNCTION media.erase_blob(community bigint, hash bytea) RETURNS boolean
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    PERFORM media.lock_community(community);
+    DELETE FROM media.uploads WHERE community_id = community AND sha256 = hash
+        AND EXISTS (SELECT FROM media.blocked WHERE community_id = community AND sha256 = hash);
+    RETURN FOUND;
+END
+$$;
+REVOKE ALL ON FUNCTION media.erase_blob FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION media.erase_blob TO apiary_ingest;
 
 -- Deletes a blob unless it was uploaded again after last_upload, and returns whether it did.
 CREATE OR REPLACE FUNCTION media.expire_blob(community bigint, hash bytea, last_upload bigint) RETURNS boolean
@@ -173,6 +192,16 @@ WHERE media.readers_may_clone(t.community_id, r.channel_id, t.channel_id)
     AND (ch.visibility = 'open' OR asker.role IS NOT NULL)
     AND (t.repositories IS NULL OR array_position(t.repositories, r.name) IS NOT NULL);
 GRANT SELECT ON media.turn_repositories TO apiary_media, apiary_ingest;
+
+-- Erases a deleted repository, and returns the ID of its announcement. It returns no row if there is none.
+CREATE OR REPLACE FUNCTION media.erase_repository(community bigint, repository text) RETURNS SETOF bytea
+LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT media.lock_community(community);
+    DELETE FROM media.repositories WHERE community_id = community AND name = repository AND orphaned_at IS NOT NULL
+    RETURNING announcement;
+$$;
+REVOKE ALL ON FUNCTION media.erase_repository FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION media.erase_repository TO apiary_ingest;
 
 -- Keeps the community's usage, and queues the object of a deleted pack.
 CREATE OR REPLACE FUNCTION media.pack_changed() RETURNS trigger LANGUAGE plpgsql AS $$

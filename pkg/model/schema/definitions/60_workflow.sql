@@ -86,7 +86,8 @@ CREATE OR REPLACE VIEW workflow.channel_members AS
 SELECT m.community_id, m.channel_id, m.pubkey, m.role, m.added_at, (
     SELECT e.body FROM ingest.events e WHERE e.community_id = m.community_id AND e.id = (
         SELECT a.id FROM ingest.addresses a
-        WHERE a.community_id = m.community_id AND a.kind = 0 AND a.pubkey = m.pubkey AND a.d = '')) AS profile
+        WHERE a.community_id = m.community_id AND a.kind = 0 AND a.pubkey = m.pubkey AND a.d = '')
+        AND (e.expires_at < 0) IS NOT TRUE) AS profile
 FROM ingest.channel_members m;
 GRANT SELECT ON workflow.channel_members TO apiary_workflow;
 
@@ -122,9 +123,18 @@ SELECT d.key, d.community_id, d.id, d.channel_id, d.owner, d.version, d.trigger_
     coalesce(workflow.channel_role(d.community_id, d.channel_id, d.owner, true), '') AS owner_role,
     d.suspended OR workflow.is_revoked(d.community_id, d.made_by) AS suspended
 FROM workflow.definitions d CROSS JOIN LATERAL (
-    SELECT ch.h FROM ingest.channels ch WHERE ch.community_id = d.community_id AND ch.id = d.channel_id OFFSET 0) AS ch
-WHERE EXISTS (SELECT FROM ingest.events e WHERE e.community_id = d.community_id AND e.id = d.version OFFSET 0);
+    SELECT ch.h FROM ingest.channels ch
+    WHERE ch.community_id = d.community_id AND ch.id = d.channel_id AND ch.deleted_at IS NULL OFFSET 0) AS ch
+WHERE EXISTS (SELECT FROM ingest.events e
+    WHERE e.community_id = d.community_id AND e.id = d.version AND (e.expires_at < 0) IS NOT TRUE OFFSET 0);
 GRANT SELECT ON workflow.live_definitions TO apiary_workflow, apiary_ingest;
+
+-- The workflows that nothing can restore, because their event or their channel has been erased.
+CREATE OR REPLACE VIEW workflow.erased_definitions AS
+SELECT d.key FROM workflow.definitions d
+WHERE NOT EXISTS (SELECT FROM ingest.events e WHERE e.community_id = d.community_id AND e.id = d.version OFFSET 0)
+    OR NOT EXISTS (SELECT FROM ingest.channels c WHERE c.community_id = d.community_id AND c.id = d.channel_id OFFSET 0);
+GRANT SELECT ON workflow.erased_definitions TO apiary_workflow;
 
 -- Reports whether a workflow has reached its limit of 10,000 unfinished runs.
 CREATE OR REPLACE FUNCTION workflow.backlog_full(definition_key uuid) RETURNS boolean LANGUAGE sql STABLE
@@ -142,5 +152,6 @@ GRANT SELECT ON workflow.webhook_channels TO apiary_workflow;
 CREATE OR REPLACE VIEW workflow.live_webhook_threads AS
 SELECT t.webhook, t.key, t.root, t.resolved FROM workflow.webhook_threads t JOIN workflow.webhooks w ON w.id = t.webhook
 WHERE t.expires_at > now()
-    AND EXISTS (SELECT FROM ingest.events e WHERE e.community_id = w.community_id AND e.id = t.root OFFSET 0);
+    AND EXISTS (SELECT FROM ingest.events e
+        WHERE e.community_id = w.community_id AND e.id = t.root AND (e.expires_at < 0) IS NOT TRUE OFFSET 0);
 GRANT SELECT ON workflow.live_webhook_threads TO apiary_workflow;

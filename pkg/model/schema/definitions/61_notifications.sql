@@ -128,7 +128,7 @@ BEGIN
                 ORDER BY r.created_at DESC, r.id LIMIT 1000)
         ) AS q (id)
         CROSS JOIN LATERAL (SELECT * FROM ingest.events e WHERE e.community_id = community AND e.id = q.id OFFSET 0) AS e
-        WHERE e.seq < upto
+        WHERE e.seq < upto AND (e.expires_at < 0) IS NOT TRUE
     ), involved (pubkey, seq) AS (
         SELECT t.pubkey, t.seq FROM thread t
         UNION ALL

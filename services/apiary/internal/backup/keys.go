@@ -203,3 +203,22 @@ func (r *Relay) warnOfEscrowSecrets(ctx context.Context, tx pgx.Tx, m *Manifest,
 	}
 	return nil
 }
+
+// warnOfOtherEscrowSecrets warns if a restored community depends on a secret other than the relay's current one. A
+// relay that has none yet adopts the archive's.
+func (s *restore) warnOfOtherEscrowSecrets(ctx context.Context, c Community) error {
+	states, err := keystate.Escrow.Read(ctx, s.tx)
+	if err != nil || states.Current() == "" {
+		return err
+	}
+	var needed []string
+	if err := s.tx.QueryRow(ctx, sqlEscrowSecrets, c.ID).Scan(&needed); err != nil {
+		return fmt.Errorf("list escrow secrets: %w", err)
+	}
+	if others := slices.DeleteFunc(needed, func(id string) bool { return id == states.Current() }); len(others) > 0 {
+		s.Warnf("sign-in and hosted agents in %s need the escrow secrets with the IDs %s; extract escrow.key with "+
+			"--check --keys-dir, add it to --ingest.escrow-secret, after the current one, and restart ingest",
+			c.Hosts[0], strings.Join(others, ", "))
+	}
+	return nil
+}

@@ -254,6 +254,9 @@ func (s *restore) run(ctx context.Context) error {
 		if err := s.warnOfEscrowSecrets(ctx, s.tx, &s.archive.Manifest, c.ID); err != nil {
 			return err
 		}
+		if err := s.warnOfOtherEscrowSecrets(ctx, c); err != nil {
+			return err
+		}
 		if _, err := s.tx.Exec(ctx, sqlIndexTags, c.ID, 0, maxSequence); err != nil {
 			return fmt.Errorf("index tags: %w", err)
 		}

@@ -3,8 +3,10 @@ package catalog
 import (
 	"context"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/quota"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
@@ -62,18 +64,25 @@ func (c *Catalog) Totals(ctx context.Context) (bytes, garbage int64, err error) 
 	return bytes, garbage, err
 }
 
-var (
-	sqlBlock   = stmt.Exec2[tenant.ID, []byte](`SELECT media.block_blob($1, $2)`)
-	sqlUnblock = stmt.Exec2[tenant.ID, []byte](`DELETE FROM media.blocked WHERE community_id = $1 AND sha256 = $2`)
-)
+// moderated is true if moderator $3 may act on blob $2. The blob's messages may be gone since they blocked it.
+var moderated = `(` + access.ModeratedFile("$1", "$2", "$3") + `
+    OR EXISTS (SELECT FROM media.blocked WHERE community_id = $1 AND sha256 = $2 AND blocked_by = $3))`
 
-// Block removes a blob on behalf of a moderator and prevents it from being uploaded again. The blob
-// does not have to exist. Under a legal hold, the blob is hidden now and removed when the hold ends.
+var sqlBlock = stmt.Exec3[tenant.ID, []byte, nostr.PubKey](`
+SELECT media.block_blob($1, $2, $3) FROM media.blobs WHERE community_id = $1 AND sha256 = $2 AND ` + moderated)
+
+var sqlUnblock = stmt.Exec3[tenant.ID, []byte, nostr.PubKey](`
+DELETE FROM media.blocked WHERE community_id = $1 AND sha256 = $2
+    AND (` + moderated + ` OR NOT EXISTS (SELECT FROM media.blobs WHERE community_id = $1 AND sha256 = $2))`)
+
+// Block hides a blob on behalf of a moderator, and prevents it from being uploaded again. Ingest erases it later.
+// Block returns ErrNotFound unless the moderator can read the blob, or one of its readers has reported it.
 func (c *Catalog) Block(ctx context.Context, u User, hash blossom.Hash) error {
-	return c.change(ctx, u, u.record("blob.blocked", hash), sqlBlock(u.Community, hash[:]))
+	return c.change(ctx, u, u.record("blob.blocked", hash), sqlBlock(u.Community, hash[:], u.PubKey))
 }
 
-// Unblock allows a blocked blob to be uploaded again. It returns ErrNotFound if it is not blocked.
+// Unblock undoes Block. It returns ErrNotFound if the blob is not blocked, or if it is still stored and the
+// moderator may not act on it.
 func (c *Catalog) Unblock(ctx context.Context, u User, hash blossom.Hash) error {
-	return c.change(ctx, u, u.record("blob.unblocked", hash), sqlUnblock(u.Community, hash[:]))
+	return c.change(ctx, u, u.record("blob.unblocked", hash), sqlUnblock(u.Community, hash[:], u.PubKey))
 }

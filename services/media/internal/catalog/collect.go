@@ -34,6 +34,7 @@ func Resets() []clock.Reset { return resets }
 
 var resets = []clock.Reset{
 	clock.Limit("media.garbage", "due_at", reservationTTL),
+	clock.Limit("media.blocked", "blocked_at", 0),
 	clock.Limit("media.repositories", "orphaned_at", 0),
 	clock.Due("media.repositories", "repack_at", 24*time.Hour), // longer than the backoff of a failing repack
 }

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
@@ -21,8 +21,16 @@ import (
 // exportChunk is the maximum size of a chunk. In base64, it must fit the clients' limit on a response.
 const exportChunk = 4 << 20
 
-// endOfTime is later than any upload.
-var endOfTime = time.Date(9999, time.January, 1, 0, 0, 0, 0, time.UTC)
+// sqlNextUpload returns user $2's newest upload before that of blob $3, if they have one. Unlike a list, it includes
+// blocked blobs. If the user has deleted $3 meanwhile, the export starts again.
+var sqlNextUpload = stmt.Query3[tenant.ID, nostr.PubKey, []byte, Blob](`
+SELECT sha256 AS hash, `+blobColumns+`, uploaded_at FROM media.uploads u
+CROSS JOIN LATERAL (
+    SELECT `+blobColumns+` FROM media.blobs WHERE community_id = u.community_id AND sha256 = u.sha256 OFFSET 0) AS b
+WHERE community_id = $1 AND pubkey = $2 AND uploaded_at > '-infinity'
+    AND (uploaded_at, sha256) < (coalesce((SELECT uploaded_at FROM media.uploads`+whereUpload+`), 'infinity'), $3)
+    AND NOT `+access.Vanished("$1", "$2", "u.signed_at")+`
+ORDER BY uploaded_at DESC, sha256 DESC LIMIT 1`, stmt.Uses("uploads_pubkey"))
 
 var sqlCommunityByUUID = stmt.Query1[uuid.UUID, tenant.ID](`
 SELECT id FROM ingest.communities WHERE uuid = $1 AND deleting_at IS NULL`)
@@ -40,8 +48,7 @@ func (c *Catalog) Export(
 	if err != nil {
 		return chunk, notFound(err)
 	}
-	uploader := User{Community: community, PubKey: q.PubKey}
-	blobs, err := c.List(ctx, uploader, Page{Until: endOfTime.Unix(), Cursor: q.After, Limit: 1})
+	blobs, err := sqlNextUpload(community, q.PubKey, q.After[:]).All(ctx, c.DB)
 	if err != nil || len(blobs) == 0 {
 		return chunk, err
 	}

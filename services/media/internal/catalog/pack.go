@@ -14,10 +14,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
-	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
-	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
 type addPackArgs struct {
@@ -54,10 +52,6 @@ type finishRepackArgs struct {
 
 var sqlFinishRepack = stmt.Exec[finishRepackArgs](`
 	UPDATE media.repositories SET repack_at = NULL, repack_attempts = 0` + whereRepository + ` AND refs = @refs`)
-
-// Until then, announcing the repository again restores it.
-const isExpired = `orphaned_at < (SELECT public.confirmed_now()) - interval '7 days'
-    AND NOT public.is_backdated(orphaned_at, (SELECT public.confirmed_now()) - interval '7 days')`
 
 // Pack describes an immutable object that holds a Git pack followed by its index.
 type Pack struct {
@@ -175,35 +169,4 @@ func dropPacks(ctx context.Context, tx pgx.Tx, id RepositoryID, refs gitrepo.Ref
 	}
 	_, err = sqlDropPacks(id.Community, id.Name).Exec(ctx, tx)
 	return err
-}
-
-var sqlOrphans = stmt.Query1[int, RepositoryID](`
-SELECT community_id AS community, name FROM media.repositories WHERE `+isExpired+` LIMIT $1`,
-	stmt.Scans("repositories"))
-
-var sqlDeleteOrphan = stmt.Exec[RepositoryID](`
-DELETE FROM media.repositories` + whereRepository + ` AND ` + isExpired)
-
-// DeleteOrphans removes a batch of repositories that their owners deleted over a week ago, and returns
-// their number.
-func (c *Catalog) DeleteOrphans(ctx context.Context) (deleted int, err error) {
-	ids, err := sqlOrphans(batchSize).All(ctx, c.DB)
-	for _, id := range ids {
-		var found bool
-		deleteErr := c.locked(ctx, id.Community, func(tx pgx.Tx) error {
-			tag, err := sqlDeleteOrphan(id).Exec(ctx, tx)
-			found = tag.RowsAffected() > 0
-			if err != nil || !found {
-				return err
-			}
-			return commitlog.AppendAudit(ctx, tx, &busv1.AuditRecord{
-				Community: int64(id.Community), Action: "repository.deleted", ObjectType: "repository", ObjectId: id.Name,
-			})
-		})
-		if found && deleteErr == nil {
-			deleted++
-		}
-		err = errors.Join(err, deleteErr)
-	}
-	return deleted, err
 }

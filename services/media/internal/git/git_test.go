@@ -177,12 +177,9 @@ func TestCache_IsBoundedAndVerifiesDownloads(t *testing.T) {
 func TestCatalog_DeletesRepositories(t *testing.T) {
 	for name, remove := range map[string]func(*fixture){
 		"orphan": func(f *fixture) {
-			for _, days := range []int{6, 8} {
-				require.Len(f, f.collect(), 1)
-				f.exec(`UPDATE media.repositories SET orphaned_at = now() - make_interval(days => $1)`, days)
-				_, err := f.catalog.DeleteOrphans(f.Context())
-				require.NoError(f, err)
-			}
+			f.exec(`UPDATE media.repositories SET orphaned_at = now()`)
+			require.Len(f, f.collect(), 1)
+			f.exec(`SELECT media.erase_repository(community_id, name) FROM media.repositories`)
 		},
 		"community": func(f *fixture) {
 			for _, want := range []bool{false, true} {

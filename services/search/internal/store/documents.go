@@ -80,7 +80,7 @@ LEFT JOIN LATERAL (
         CROSS JOIN ingest.events_by_seq(@community, t.seq) AS x
         WHERE t.key = (SELECT ingest.index_key(@community, 'e', ingest.tag_key(e.id))) AND t.community_id = @community
             AND t.kind = 40003 AND t.ord >= ingest.ord(greatest(e.created_at - 86400, 0), '\xffffffffffffffff')
-            AND x.channel_id = e.channel_id
+            AND x.channel_id = e.channel_id AND NOT `+access.Hidden("x")+`
             AND (x.pubkey = e.pubkey OR x.pubkey = `+access.OwnerOf("@community", "e.pubkey")+`)
         ORDER BY t.ord DESC FETCH FIRST ROW WITH TIES
     ) AS x ORDER BY x.id LIMIT 1
@@ -174,7 +174,8 @@ func (s *Store) NeedsMaintenance(ctx context.Context) (pending bool, err error) 
 }
 
 // ApplyDeletions removes the text of up to limit deleted events from the index and returns their
-// number. A message whose edit was deleted reverts to its previous text.
+// number. A message whose edit was deleted reverts to its previous text. An event that was only hidden or
+// restored is indexed again.
 func (s *Store) ApplyDeletions(ctx context.Context, limit int) (int, error) {
 	var row takeDeletionsRow
 	err := s.write(ctx, func(ctx context.Context, tx pgx.Tx) error {
@@ -193,7 +194,7 @@ func (s *Store) ApplyDeletions(ctx context.Context, limit int) (int, error) {
 		if err := sqlEditedDocuments(row.Community, row.IDs).Scan(ctx, tx, &edited); err != nil {
 			return fmt.Errorf("find edited documents: %w", err)
 		}
-		return w.refresh(ctx, nil, edited)
+		return w.refresh(ctx, row.IDs, edited)
 	})
 	return len(row.IDs), err
 }

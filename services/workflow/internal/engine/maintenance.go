@@ -27,8 +27,8 @@ var sqlIsLeader = stmt.Query1[string, bool](`SELECT EXISTS (SELECT FROM workflow
 
 // Conditions for sweep.Delete.
 const (
-	whereRunOfDeleted = `definition = ANY (ARRAY(SELECT key FROM workflow.definitions t WHERE ` + whereDeleted + `))`
-	whereDeleted      = `NOT EXISTS (SELECT FROM workflow.live_definitions_by_key(t.key))`
+	whereRunOfDeleted = `definition = ANY (ARRAY(SELECT key FROM workflow.erased_definitions))`
+	whereDeleted      = `key = ANY (ARRAY(SELECT key FROM workflow.erased_definitions))`
 
 	whereUnusedVersion = `created_at < $1
 AND NOT EXISTS (SELECT FROM workflow.definitions_by_key(t.definition) AS d WHERE d.version = t.version)

@@ -25,6 +25,7 @@ type Community struct {
 	Set          setCmd          `cmd:"" help:"Show or change a community's settings."`
 	Quota        quotaCmd        `cmd:"" help:"Show or change a community's quotas."`
 	Retention    retentionCmd    `cmd:"" help:"Show or change how long a community keeps messages and files."`
+	Trash        trashCmd        `cmd:"" help:"List, restore or erase deleted channels, messages, files and repositories."`
 	HoldExport   holdExportCmd   `cmd:"" help:"Print all of a community's events, with those that a legal hold has kept, as JSON lines."`
 	Rename       renameCmd       `cmd:"" help:"Change the primary hostname. The old one stays as an alias."`
 	Alias        aliasCmd        `cmd:"" help:"Add or remove a hostname."`

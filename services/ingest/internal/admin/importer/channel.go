@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -39,10 +40,10 @@ SELECT c.id, c.created_by = ANY (@origins::bytea[]) AS imported, c.type = 'dm' A
     c.visibility = 'private' AS private, coalesce(m.role, '') AS role, m.added_by
 FROM ingest.channels c
 LEFT JOIN ingest.channel_members_by_key(@community, c.id, @key) AS m ON true
-WHERE c.community_id = @community AND c.h = @h`)
+WHERE c.community_id = @community AND c.h = @h AND c.deleted_at IS NULL`)
 
 var sqlStored = stmt.Query2[tenant.ID, nostr.ID, bool](`
-SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND id = $2)`)
+SELECT EXISTS (SELECT FROM ingest.events_by_id($1, $2) AS e WHERE NOT ` + access.Hidden("e") + `)`)
 
 const (
 	errNoChannel      rejection = "its channel was not imported"

@@ -50,7 +50,7 @@ SELECT created_at, id, h, body FROM (
     SELECT *, sum(size) OVER (ORDER BY ord, id DESC ROWS UNBOUNDED PRECEDING) AS total FROM (
         SELECT e.ord, e.created_at, e.id, coalesce(c.h, '') AS h, e.size, e.body
         FROM ingest.events e
-        LEFT JOIN ingest.channels_by_id(@community, e.channel_id) AS c ON true
+        LEFT JOIN ingest.channels_by_id(@community, e.channel_id) AS c ON c.deleted_at IS NULL
         WHERE e.community_id = @community AND public.whole_community(e.community_id) AND e.ord BETWEEN @low AND @high
             AND (e.ord > @low OR @after_id::bytea IS NULL OR e.id < @after_id)
             AND array_position(@state_kinds::integer[], e.kind) IS NULL
@@ -84,9 +84,12 @@ SELECT ARRAY['timeout', encode(pubkey, 'hex'), ceil(extract(epoch FROM expires_a
 FROM ingest.timeouts WHERE community_id = $1 AND expires_at > now()`,
 	stmt.ScansCommunity("archived_identities", "banned_pubkeys", "community_members", "timeouts"))
 
+// sqlChannelMemberTags includes those who only need to sign in, as everybody does after a restore. That admits
+// nobody to a closed community, because sqlMemberTags omits them.
 var sqlChannelMemberTags = stmt.Query3[tenant.ID, int64, bool, nostr.Tag](`
 SELECT ARRAY['p', encode(m.pubkey, 'hex'), '', m.role] FROM ingest.channel_members m
-WHERE m.community_id = $1 AND m.channel_id = $2 AND ($3 OR NOT `+access.Banned("$1", "m.pubkey")+`)`,
+WHERE m.community_id = $1 AND m.channel_id = $2
+    AND ($3 OR NOT `+access.Banned("$1", "m.pubkey")+` OR `+access.Lapsed("$1", "m.pubkey")+`)`,
 	stmt.Uses("channel_members_pkey"))
 
 var stateKinds = kind.List(func(r kind.Rules) bool { return r.Sender == kind.Relay && r.Class != kind.Regular })
@@ -177,7 +180,7 @@ func (s *ImportServer) eachState(
 		}); err != nil {
 			return err
 		}
-		if !ch.Exists {
+		if !ch.Exists || ch.Deleted {
 			continue
 		}
 		// A conversation keeps its banned participants, because they are part of its identity.

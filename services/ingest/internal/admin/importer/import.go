@@ -174,6 +174,10 @@ func pending(jobs []*verify.Job) []*verify.Job {
 
 // store commits verified events in dependency order and sets their verdicts.
 func (s *ImportServer) store(ctx context.Context, community tenant.ID, jobs []*verify.Job, final bool) (err error) {
+	if err := s.rejectDeleted(ctx, community, jobs); err != nil {
+		return err
+	}
+	jobs = pending(jobs)
 	var missing map[nostr.ID]bool
 	if !final {
 		if missing, err = s.missingTargets(ctx, community, jobs); err != nil {
@@ -195,6 +199,39 @@ func (s *ImportServer) store(ctx context.Context, community tenant.ID, jobs []*v
 	}
 	_, err = s.access(ctx, community) // a deleted community rejects every event
 	return err
+}
+
+type deletedRow struct {
+	N       int
+	InTrash bool
+}
+
+// sqlInDeletedChannel returns the 1-based indexes of the events $2 whose channel $3 is in the trash, or that are
+// still stored in an erased channel.
+var sqlInDeletedChannel = stmt.Query3[tenant.ID, [][]byte, []string, deletedRow](`
+SELECT q.n, c.deleted_at IS NOT NULL AS in_trash FROM unnest($2::bytea[], $3::text[]) WITH ORDINALITY AS q (id, h, n)
+LEFT JOIN ingest.channels_by_h($1, q.h) AS c ON true
+WHERE c.deleted_at IS NOT NULL OR EXISTS (SELECT FROM ingest.events_by_id($1, q.id) AS e
+    WHERE e.channel_id IS NOT NULL AND NOT EXISTS (SELECT FROM ingest.channels_by_id($1, e.channel_id)))`)
+
+var beingErased = policy.Restricted("the event's earlier channel is still being erased; import it again later")
+
+// rejectDeleted rejects the events that would count as imported, although nobody could read them.
+func (s *ImportServer) rejectDeleted(ctx context.Context, community tenant.ID, jobs []*verify.Job) error {
+	ids := make([][]byte, len(jobs))
+	channels := make([]string, len(jobs))
+	for i, j := range jobs {
+		ids[i] = j.ValidatedEvent.Event.ID[:]
+		channels[i] = j.ValidatedEvent.Channel
+	}
+	return sqlInDeletedChannel(community, ids, channels).Each(ctx, s.Store.Pool, func(row deletedRow) error {
+		verdict := beingErased
+		if row.InTrash {
+			verdict = channel.InTrash
+		}
+		jobs[row.N-1].Verdict = verdict
+		return nil
+	})
 }
 
 // missingTargets returns the jobs' targets that are not stored.

@@ -6,49 +6,19 @@ import (
 	"net/netip"
 	"strconv"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
-	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
-
-type eventRow struct {
-	Body commitlog.JSON
-	H    string
-}
-
-var sqlEvent = stmt.Query2[tenant.ID, nostr.ID, eventRow](`
-SELECT e.body, coalesce(c.h, '') AS h FROM ingest.events e
-LEFT JOIN ingest.channels_by_id(e.community_id, e.channel_id) AS c ON true
-WHERE e.community_id = $1 AND e.id = $2`)
-
-type banEventArgs struct {
-	Community tenant.ID
-	ID        nostr.ID
-	Reason    string
-	Actor     nostr.PubKey
-}
-
-var sqlBanEvent = stmt.Exec[banEventArgs](`
-INSERT INTO ingest.banned_events (community_id, id, reason, decided_by) VALUES (@community, @id, @reason, @actor)
-ON CONFLICT DO NOTHING`)
-
-var sqlUnbanEvent = stmt.Exec2[tenant.ID, nostr.ID](`
-DELETE FROM ingest.banned_events WHERE community_id = $1 AND id = $2`)
 
 var sqlAllowKind = stmt.Exec2[tenant.ID, int32](`
 INSERT INTO ingest.allowed_kinds (community_id, kind) VALUES ($1, $2) ON CONFLICT DO NOTHING`)
@@ -235,58 +205,6 @@ func AssignRole(pubkey nostr.PubKey, role policy.Role) Change {
 		action: audit.MemberRoleChanged, object: audit.User(pubkey).With("role", string(role)),
 		apply: func(ctx context.Context, tx *changeTx) error {
 			return asError(membership.Assign(ctx, tx.Tx, pubkey, role))
-		},
-	}
-}
-
-// BanEvent deletes an event if it is stored, blocks its resubmission and closes the reports about
-// it.
-func BanEvent(id nostr.ID) Change {
-	return Change{
-		entry:  modlog.Entry{Action: modlog.Delete, Event: id[:]},
-		action: audit.EventBanned, object: audit.Event(id),
-		apply: func(ctx context.Context, tx *changeTx) error { return banEvent(ctx, tx.Tx, id, tx.reason) },
-	}
-}
-
-func banEvent(ctx context.Context, tx *txn.Tx, id nostr.ID, reason string) error {
-	var raw commitlog.JSON
-	var h string
-	b := &pgx.Batch{}
-	sqlEvent(tx.Community, id).QueueEach(b, func(row eventRow) error {
-		raw = row.Body
-		h = row.H
-		return nil
-	})
-	sqlBanEvent(banEventArgs{Community: tx.Community, ID: id, Reason: reason, Actor: tx.Actor}).Queue(b)
-	sqlDecideReports(tx.Community, id, tx.Actor).Queue(b)
-	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
-		return fmt.Errorf("ban event: %w", err)
-	}
-	if raw == nil {
-		return nil
-	}
-	ev, err := wire.DecodeEvent(raw, wire.Limits{})
-	if err != nil {
-		return fmt.Errorf("decode stored event: %w", err)
-	}
-	if kind.Of(ev.Kind).Sender == kind.Relay && ev.Tags.Count("transfer") > 0 || kind.IsAccessNotice(ev) {
-		return &txn.RejectedError{Verdict: AnnouncementProtected}
-	}
-	tx.Erase(ev)
-	return channel.AnnounceRemoval(ctx, tx, h, ev)
-}
-
-// AllowEvent lifts an event's ban and closes the reports about it.
-func AllowEvent(id nostr.ID) Change {
-	return Change{
-		entry:  modlog.Entry{Action: modlog.AllowEvent, Event: id[:]},
-		action: audit.EventAllowed, object: audit.Event(id),
-		apply: func(ctx context.Context, tx *changeTx) error {
-			b := &pgx.Batch{}
-			sqlUnbanEvent(tx.Community, id).Queue(b)
-			sqlDecideReports(tx.Community, id, tx.Actor).Queue(b)
-			return tx.Conn.SendBatch(ctx, b).Close()
 		},
 	}
 }

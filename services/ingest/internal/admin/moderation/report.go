@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
@@ -25,16 +26,7 @@ import (
 
 var sqlReport = stmt.Query2[tenant.ID, nostr.ID, commitlog.JSON](`
 SELECT e.body FROM ingest.events e
-WHERE e.community_id = $1 AND e.id = $2 AND e.kind = 1984`)
-
-type reportedEventRow struct {
-	PubKey nostr.PubKey
-	Body   commitlog.JSON
-}
-
-var sqlReportedEvent = stmt.Query2[tenant.ID, nostr.ID, reportedEventRow](`
-SELECT e.pubkey, e.body FROM ingest.events e
-WHERE e.community_id = $1 AND e.id = $2`)
+WHERE e.community_id = $1 AND e.id = $2 AND e.kind = 1984 AND NOT ` + access.Hidden("e"))
 
 // sqlDefaultTimeout returns the end of the user's active timeout, or else 24 hours from now. The buzz
 // CLI cannot put an expiration on a resolution, and imposes the timeout separately.
@@ -202,14 +194,7 @@ func resolveReport(ctx context.Context, tx *txn.Tx, r *ResolveReport) (policy.Ve
 func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target reportTarget) (policy.Verdict, error) {
 	switch r.Action {
 	case ReportDelete:
-		if target.event == nil && len(target.blobs) == 0 {
-			return ReportHasNoEvent, nil
-		}
-		if err := blockBlobs(ctx, tx, target.blobs); err != nil || target.event == nil {
-			return policy.Verdict{}, err
-		}
-		tx.Audit(audit.EventBanned, audit.Event(*target.event))
-		return policy.Verdict{}, banEvent(ctx, tx, *target.event, r.Reason)
+		return removeReported(ctx, tx, target, r.Reason)
 	case ReportDismiss, ReportEscalate:
 		return policy.Verdict{}, nil
 	case ReportKick, ReportBan, ReportTimeout:
@@ -245,16 +230,35 @@ func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target
 	return policy.Verdict{}, fmt.Errorf("apply the action %q to a user", r.Action)
 }
 
-var sqlBlockBlob = stmt.Exec2[tenant.ID, []byte](`SELECT media.block_blob($1, $2)`)
+// sqlBlockBlob affects no row unless moderator $3 may act on the blob.
+var sqlBlockBlob = stmt.Exec3[tenant.ID, []byte, nostr.PubKey](`
+SELECT media.block_blob($1, $2, $3) FROM media.blob_ages
+WHERE community_id = $1 AND sha256 = $2 AND ` + access.ModeratedFile("$1", "$2", "$3"))
 
-func blockBlobs(ctx context.Context, tx *txn.Tx, hashes []blossom.Hash) error {
-	for _, hash := range hashes {
-		if _, err := sqlBlockBlob(tx.Community, hash[:]).Exec(ctx, tx.Conn); err != nil {
-			return fmt.Errorf("block blob: %w", err)
+// removeReported hides the reported event, and those of the reported blobs that the moderator may act on.
+func removeReported(ctx context.Context, tx *txn.Tx, target reportTarget, reason string) (policy.Verdict, error) {
+	verdict := TargetNotFound
+	switch {
+	case target.event != nil:
+		var err error
+		if verdict, err = banEvent(ctx, tx, *target.event, reason); err != nil || !verdict.Accepted() {
+			return verdict, err
 		}
-		tx.Audit(audit.BlobBlocked, audit.Object{Type: "blob", ID: hash.AuditID()})
+		tx.Audit(audit.EventBanned, audit.Event(*target.event))
+	case len(target.blobs) == 0:
+		return ReportHasNoEvent, nil
 	}
-	return nil
+	for _, hash := range target.blobs {
+		tag, err := sqlBlockBlob(tx.Community, hash[:], tx.Actor).Exec(ctx, tx.Conn)
+		if err != nil {
+			return policy.Verdict{}, fmt.Errorf("block blob: %w", err)
+		}
+		if tag.RowsAffected() > 0 {
+			verdict = policy.Verdict{}
+			tx.Audit(audit.BlobBlocked, audit.Object{Type: "blob", ID: hash.AuditID()})
+		}
+	}
+	return verdict, nil
 }
 
 // reportTarget is the reported event, user and blobs (BUD-09). Each may be nil.
@@ -265,7 +269,7 @@ type reportTarget struct {
 }
 
 // readReportTarget looks up a report. The reporter's p tag is untrusted, so the user is taken from
-// the reported event if that is still stored.
+// the reported event if that is still stored, and the moderator may act on it.
 func readReportTarget(ctx context.Context, tx *txn.Tx, report nostr.ID) (target reportTarget, found bool, err error) {
 	var raw commitlog.JSON
 	switch err := sqlReport(tx.Community, report).Scan(ctx, tx.Conn, &raw); {
@@ -294,14 +298,12 @@ func readReportTarget(ctx context.Context, tx *txn.Tx, report nostr.ID) (target 
 		return target, true, nil //nolint:nilerr // the report references no event
 	}
 	target.event = &id
-	var row reportedEventRow
-	switch err := sqlReportedEvent(tx.Community, id).Scan(ctx, tx.Conn, &row); {
-	case errors.Is(err, pgx.ErrNoRows): // fall back to the p tag
-	case err != nil:
-		return target, false, fmt.Errorf("read reported event: %w", err)
-	default:
-		key := row.PubKey
-		target.pubkey = &key
+	row, reported, err := readTarget(ctx, tx, id)
+	if err != nil {
+		return target, false, err
+	}
+	if reported != nil {
+		target.pubkey = &reported.PubKey
 	}
 	// A report about an event must not trick a moderator into removing unrelated blobs.
 	target.blobs = slices.DeleteFunc(target.blobs, func(hash blossom.Hash) bool {

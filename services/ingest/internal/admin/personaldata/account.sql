@@ -13,8 +13,10 @@ SELECT community.uuid::text AS community_id, json_build_object(
         FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2),
     'channels', ARRAY(
         SELECT json_build_object('id', c.h, 'name', c.name, 'type', c.type, 'role', m.role, 'since', m.added_at)
-        FROM ingest.channel_members m CROSS JOIN ingest.channels_by_id($1, m.channel_id) AS c
-        WHERE m.community_id = $1 AND m.pubkey = $2),
+        FROM (SELECT channel_id, role, added_at FROM ingest.channel_members WHERE community_id = $1 AND pubkey = $2
+            UNION ALL
+            SELECT channel_id, role, added_at FROM ingest.hidden_members WHERE community_id = $1 AND pubkey = $2) AS m
+        CROSS JOIN ingest.channels_by_id($1, m.channel_id) AS c),
     'groups', ARRAY(SELECT handle FROM ingest.group_members WHERE pubkey = $2 AND community_id = $1),
     'credentials', ARRAY(
         SELECT json_build_object('kind', kind, 'name', name, 'scopes', scopes, 'created_at', created_at,

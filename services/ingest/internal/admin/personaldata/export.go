@@ -33,7 +33,8 @@ type accountRow struct {
 }
 
 var sqlAccount = stmt.Query2[tenant.ID, nostr.PubKey, accountRow](accountSQL,
-	stmt.Uses("channel_members_pubkey", "group_members_pubkey", "credentials_issuer", "agents_owner", "devices_user"))
+	stmt.Uses("channel_members_pubkey", "hidden_members_pubkey", "group_members_pubkey",
+		"credentials_issuer", "agents_owner", "devices_user"))
 
 type eventsArgs struct {
 	Community tenant.ID
@@ -67,7 +68,8 @@ SELECT ord, body FROM (
             ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES
         ) AS q
         LEFT JOIN ingest.events_by_seq(@community, q.seq) AS e
-            ON (e.kind = 62 OR `+access.Live("@community", "e", access.DatabaseTime)+`)
+            ON (e.kind = 62 OR `+access.Live("@community", "e", access.DatabaseTime)+`
+                OR `+access.Hidden("e")+`)
             AND CASE WHEN q.own THEN e.pubkey = @pubkey ELSE e.pubkey <> @pubkey AND `+isAssistantMessage+` END
     ) AS found
 ) AS sized

@@ -41,20 +41,36 @@ type heldRow struct {
 }
 
 // sqlHeld returns up to @limit events after position @after, and stops after @page_bytes bytes. @deleted
-// omits the stored ones. One statement reads both tables, so an event that is deleted during an export
-// appears once.
+// omits the stored ones, unless they are in the trash. One statement reads both tables, so an event that is
+// deleted during an export appears once.
 var sqlHeld = stmt.Query[heldArgs, heldRow](`
 SELECT seq, committed_at AS received_at, deleted_at, body FROM (
     SELECT q.*, sum(size) OVER (ORDER BY seq) - size AS bytes_before FROM (
-        (SELECT seq, committed_at, NULL::timestamptz AS deleted_at, size, body FROM ingest.events
-            WHERE community_id = @community AND seq > @after AND NOT @deleted ORDER BY seq LIMIT @limit)
+        SELECT e.seq, e.committed_at, coalesce(b.decided_at, c.deleted_at) AS deleted_at, e.size, e.body FROM (
+            (SELECT seq FROM ingest.events
+                WHERE community_id = @community AND seq > @after AND NOT @deleted ORDER BY seq LIMIT @limit)
+            UNION
+            SELECT seq FROM (
+                SELECT seq FROM ingest.events WHERE community_id = @community AND expires_at < 0
+                UNION ALL
+                SELECT e.seq FROM ingest.channels c CROSS JOIN LATERAL (
+                    SELECT seq FROM ingest.events WHERE community_id = @community AND channel_id = c.id OFFSET 0) AS e
+                WHERE c.community_id = @community AND c.deleted_at IS NOT NULL
+                OFFSET 0
+            ) AS trash WHERE seq > @after AND @deleted
+            ORDER BY seq LIMIT @limit
+        ) AS k
+        CROSS JOIN ingest.events_by_seq(@community, k.seq) AS e
+        LEFT JOIN ingest.banned_events_by_id(@community, e.id) AS b ON true
+        LEFT JOIN ingest.channels_by_id(@community, e.channel_id) AS c ON true
         UNION ALL
         (SELECT seq, committed_at, deleted_at, size, body FROM ingest.held_events
             WHERE community_id = @community AND seq > @after ORDER BY seq LIMIT @limit)
         ORDER BY seq LIMIT @limit
     ) AS q
 ) AS page
-WHERE bytes_before < @page_bytes ORDER BY seq`, stmt.Uses("events_pkey", "held_events_pkey"))
+WHERE bytes_before < @page_bytes ORDER BY seq`,
+	stmt.Uses("events_pkey", "held_events_pkey", "events_expiry", "events_channel", "channels_deleted"))
 
 var sqlRelease = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.held_events WHERE ctid = ANY (ARRAY(

@@ -17,8 +17,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
-var sqlReleaseBlocked = stmt.Exec1[tenant.ID](`SELECT media.release_blocked($1)`)
-
 // sqlHasMembers counts the owners who have yet to sign in.
 var sqlHasMembers = stmt.Query1[tenant.ID, bool](`
 SELECT EXISTS (SELECT FROM ingest.community_members m
@@ -76,9 +74,6 @@ func applyEffects(ctx context.Context, tx *txn.Tx, changed *api.Settings) error 
 	}
 	if changed.LegalHold != nil {
 		if err := tx.Run(ctx, "record change of hold", sqlHoldChanged(tx.Community)); err != nil {
-			return err
-		}
-		if err := tx.Run(ctx, "delete blocked files", sqlReleaseBlocked(tx.Community)); err != nil {
 			return err
 		}
 	}

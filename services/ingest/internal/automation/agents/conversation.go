@@ -76,7 +76,8 @@ SELECT EXISTS (SELECT FROM ingest.turns t WHERE `+isAskersTurn+` AND t.template 
 	// sqlHasCorrection reports whether such a turn waits to start, for a correction that has not been deleted.
 	sqlHasCorrection = stmt.Query[promptArgs, bool](`
 SELECT EXISTS (SELECT FROM ingest.turns t WHERE `+isAskersTurn+` AND t.corrects AND t.attempts = 0
-    AND EXISTS (SELECT FROM ingest.events_by_id(@community, t.prompt)))`, stmt.Uses("turns_channel"))
+    AND EXISTS (SELECT FROM ingest.events_by_id(@community, t.prompt) AS e WHERE NOT `+access.Hidden("e")+`))`,
+		stmt.Uses("turns_channel"))
 )
 
 // conversation returns the value of api.Turn.Conversation. It depends on the channel's key, because the h value

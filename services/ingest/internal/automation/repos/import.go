@@ -46,5 +46,5 @@ func Import(
 
 // ImportDeletion ends access to a repository that another relay has deleted.
 func ImportDeletion(ctx context.Context, tx *txn.Tx, name string) error {
-	return tx.Run(ctx, "delete repository", sqlOrphan(tx.Community, []string{name}))
+	return hide(ctx, tx, []string{name})
 }

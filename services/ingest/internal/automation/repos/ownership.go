@@ -23,11 +23,12 @@ type accessRow struct {
 	Owner          bool
 	CommunityAdmin bool
 	OwnerActive    bool
+	ChannelDeleted bool
 }
 
 // sqlAccess uses primary keys only.
 var sqlAccess = stmt.Query3[tenant.ID, string, nostr.PubKey, accessRow](`
-SELECT coalesce(ch.h, '') AS channel,
+SELECT coalesce(ch.h, '') AS channel, ch.deleted_at IS NOT NULL AS channel_deleted,
     CASE WHEN ` + access.Guest("$1", "$3") + ` THEN '' ELSE ` + access.ChannelRole("$1", "r.channel_id", "$3") + ` END
         AS role,
     r.owner = $3 AS owner,
@@ -41,12 +42,9 @@ WHERE r.community_id = $1 AND r.name = $2`)
 
 // The CASE is postgres.TagKey for valid names.
 var sqlNameAt = stmt.Query3[tenant.ID, nostr.PubKey, []byte, string](`
-SELECT name FROM media.repositories WHERE community_id = $1 AND owner = $2 AND orphaned_at IS NULL
+SELECT name FROM media.repositories WHERE community_id = $1 AND owner = $2
     AND $3 = CASE WHEN name ~ '^[0-9a-f]{64}$' THEN ingest.tag_key(decode(name, 'hex'))
         ELSE convert_to(name, 'UTF8') END`, stmt.Uses("repositories_owner"))
-
-var sqlOrphan = stmt.Exec2[tenant.ID, []string](`
-UPDATE media.repositories SET orphaned_at = now(), state_key = NULL WHERE community_id = $1 AND name = ANY ($2)`)
 
 var sqlInherit = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 UPDATE media.repositories SET owner = $3, former_owners = array_remove(array_append(former_owners, owner), $3)
@@ -56,7 +54,8 @@ var formerMember = policy.Restricted("you are no longer a member of the reposito
 
 // actorAccess is the actor's relationship to an existing repository.
 type actorAccess struct {
-	channel               string       // empty if the channel was deleted
+	channel               string       // empty if the channel was erased
+	channelDeleted        bool         // and can still be restored
 	role                  gitrepo.Role // in that channel; empty for a guest of the community
 	owner, communityAdmin bool
 	ownerActive           bool // the owner is in the channel, and neither a guest nor banned
@@ -66,6 +65,7 @@ func readAccess(ctx context.Context, tx *txn.Tx, name string) (a actorAccess, er
 	var row accessRow
 	err = sqlAccess(tx.Community, name, tx.Actor).Scan(ctx, tx.Conn, &row)
 	a.channel = row.Channel
+	a.channelDeleted = row.ChannelDeleted
 	a.role = row.Role
 	a.owner = row.Owner
 	a.communityAdmin = row.CommunityAdmin
@@ -79,6 +79,8 @@ func (a actorAccess) hasRole(role gitrepo.Role) bool { return a.communityAdmin |
 // authorize checks an announcement that updates the repository.
 func (a actorAccess) authorize(next gitrepo.Announcement) policy.Verdict {
 	switch {
+	case a.channelDeleted && (a.owner || next.Adopt && a.communityAdmin):
+		return policy.Restricted("the repository's channel was deleted; ask the relay's operator to restore it")
 	case a.owner:
 		if !a.hasRole(gitrepo.Member) {
 			return formerMember
@@ -97,8 +99,8 @@ func (a actorAccess) authorize(next gitrepo.Announcement) policy.Verdict {
 	return policy.Verdict{}
 }
 
-// orphan ends access to the repositories whose announcements are being deleted. The media service
-// deletes their contents later.
+// orphan ends access to the repositories whose announcements are being deleted. Package trash restores
+// or erases them later.
 func orphan(ctx context.Context, tx *txn.Tx, targets []command.Address) (policy.Verdict, error) {
 	var names []string
 	for _, at := range targets {
@@ -124,7 +126,7 @@ func orphan(ctx context.Context, tx *txn.Tx, targets []command.Address) (policy.
 	if len(names) == 0 {
 		return policy.Verdict{}, nil
 	}
-	return policy.Verdict{}, tx.Run(ctx, "delete repositories", sqlOrphan(tx.Community, names))
+	return policy.Verdict{}, hide(ctx, tx, names)
 }
 
 // inherit gives a replacement key the old key's repositories. Their clone URLs remain valid.

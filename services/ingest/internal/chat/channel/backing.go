@@ -45,7 +45,10 @@ func Retire(ctx context.Context, tx *txn.Tx, h string) error {
 		return fmt.Errorf("check channel for content: %w", err)
 	case !hasContent:
 		tx.Audit(audit.ChannelDeleted, audit.Channel(h).With("cause", "huddle"))
-		return destroy(ctx, tx, ch)
+		if err := destroy(ctx, tx, ch); err != nil {
+			return err
+		}
+		return dropChannel(ctx, tx, ch.ID)
 	case ch.Archived:
 		return nil
 	}

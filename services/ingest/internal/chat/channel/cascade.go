@@ -83,6 +83,9 @@ func keyBytes(keys []nostr.PubKey) [][]byte {
 // leaveChannels removes pubkeys, and the agents that owners brought, and returns the h values of
 // the affected channels.
 func leaveChannels(ctx context.Context, tx *txn.Tx, pubkeys, owners [][]byte) ([]string, error) {
+	if err := tx.Run(ctx, "leave deleted channels", sqlLeaveHidden(tx.Community, pubkeys, owners)); err != nil {
+		return nil, err
+	}
 	var seats []seat
 	if err := sqlSeatsOf(tx.Community, pubkeys, owners).Each(ctx, tx.Conn, func(row seatsOfRow) error {
 		seats = append(seats, seat{row.ChannelID, Member{Key: row.PubKey}})

@@ -26,7 +26,8 @@ type channelRow struct {
 var sqlChannel = stmt.Query2[tenant.ID, string, channelRow](`
 SELECT id, acl_version, name, about, picture, banner, topic, purpose, type, visibility = 'private' AS private,
     coalesce(ttl_seconds, 0) AS ttl,
-    previous_required, archived_at IS NOT NULL AS archived, ttl_deadline, restricted, closed
+    previous_required, archived_at IS NOT NULL AS archived, ttl_deadline, restricted, closed,
+    deleted_at IS NOT NULL AS deleted
 FROM ingest.channels WHERE community_id = $1 AND h = $2`)
 
 type rolesArgs struct {
@@ -122,6 +123,8 @@ type Channel struct {
 	// ID is the database key.
 	ID       int64
 	Archived bool
+	// Deleted is true while the channel is in the trash. It is then private and archived, and has no members.
+	Deleted bool
 	// ActorRole and TargetRole are empty for non-members. ActorRole is also empty during a ban.
 	ActorRole, TargetRole Role
 	// Owners and Members are the counts when the channel was loaded. Members includes owners.

@@ -1,7 +1,11 @@
 package channel
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -13,14 +17,35 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
-var sqlDeleteChannel = stmt.Exec2[tenant.ID, int64](`
+var sqlHideChannel = stmt.Exec3[tenant.ID, int64, nostr.PubKey](`
+UPDATE ingest.channels
+SET deleted_at = now(), deleted_by = $3, was_open = visibility = 'open', was_archived = archived_at IS NOT NULL,
+    visibility = 'private', archived_at = coalesce(archived_at, now())
+WHERE community_id = $1 AND id = $2 AND deleted_at IS NULL`)
+
+var sqlShowChannel = stmt.Query2[tenant.ID, string, int64](`
+UPDATE ingest.channels
+SET deleted_at = NULL, deleted_by = NULL, was_open = NULL, was_archived = NULL,
+    visibility = CASE WHEN was_open THEN 'open' ELSE 'private' END,
+    archived_at = CASE WHEN was_archived THEN archived_at END,
+    ttl_deadline = now() + make_interval(secs => ttl_seconds)
+WHERE community_id = $1 AND h = $2 AND num_nulls(deleted_at) = 0 RETURNING id`)
+
+// sqlExpireDeletion removes the command that deleted a channel, which clients and imports would still obey.
+var sqlExpireDeletion = stmt.Exec2[tenant.ID, int64](`
+UPDATE ingest.events SET expires_at = 1 WHERE community_id = $1 AND channel_id = $2 AND nullif(kind, 9) = 9008`,
+	stmt.Uses("events_channel_kind"))
+
+// sqlDropChannel leaves the channel's events to Store.SweepDeleted. If $3 is true, they are due at once.
+var sqlDropChannel = stmt.Exec3[tenant.ID, int64, bool](`
 WITH deleted AS (
     DELETE FROM ingest.channels WHERE community_id = $1 AND id = $2
 )
-INSERT INTO ingest.deleted_channels (community_id, channel_id) VALUES ($1, $2)`)
+INSERT INTO ingest.deleted_channels (community_id, channel_id, deleted_at)
+VALUES ($1, $2, CASE WHEN $3 THEN 'epoch' ELSE now() END)`)
 
-// Delete is the payload of kind 9008. The channel's events become unreadable immediately, and
-// Store.SweepDeleted removes them later.
+// Delete is the payload of kind 9008. The channel becomes unreadable immediately, and keeps its ID until
+// package trash restores or erases it.
 type Delete struct{}
 
 var deleteHandler = command.Handler[*Delete]{
@@ -54,7 +79,7 @@ func deleteChannel(ctx context.Context, tx *txn.Tx, d *Delete) (policy.Verdict, 
 	return policy.Verdict{}, destroy(ctx, tx, ch)
 }
 
-// destroy deletes a channel and tells its members.
+// destroy hides a channel and tells its members.
 func destroy(ctx context.Context, tx *txn.Tx, ch *Channel) error {
 	// Fanout must not deliver this transaction's events based on access that it cached earlier.
 	if err := bumpACL(ctx, tx, ch); err != nil {
@@ -63,9 +88,50 @@ func destroy(ctx context.Context, tx *txn.Tx, ch *Channel) error {
 	if err := notifyMembers(ctx, tx, ch, nostr.KindMemberRemoved); err != nil {
 		return err
 	}
-	return dropChannel(ctx, tx, ch.ID)
+	if err := tx.Run(ctx, "hide members", sqlHideMembers(tx.Community, ch.ID)); err != nil {
+		return err
+	}
+	return tx.Run(ctx, "hide channel", sqlHideChannel(tx.Community, ch.ID, tx.Actor))
 }
 
+// Restore brings back the deleted channel h with those of its members who have not left meanwhile, and returns it.
+// It returns pgx.ErrNoRows if there is no such channel. It requires the community lock.
+func Restore(ctx context.Context, tx *txn.Tx, h string) (*Channel, error) {
+	id, err := sqlShowChannel(tx.Community, h).One(ctx, tx.Conn)
+	if err != nil {
+		return nil, fmt.Errorf("restore channel: %w", err)
+	}
+	b := &pgx.Batch{}
+	sqlShowMembers(tx.Community, id).Queue(b)
+	sqlExpireDeletion(tx.Community, id).Queue(b)
+	sqlQueueGroupSync(tx.Community, id).Queue(b)
+	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+		return nil, fmt.Errorf("restore members: %w", err)
+	}
+	ch, err := Load(ctx, tx, h, tx.Actor)
+	if err != nil {
+		return nil, err
+	}
+	if err := bumpACL(ctx, tx, ch); err != nil {
+		return nil, err
+	}
+	if err := notifyMembers(ctx, tx, ch, nostr.KindMemberAdded); err != nil {
+		return nil, err
+	}
+	return ch, emitSnapshot(ctx, tx, ch, allParts)
+}
+
+// Erase frees the ID of the deleted channel h, and leaves its events to Store.SweepDeleted. It returns
+// pgx.ErrNoRows if there is no such channel. It requires the community lock.
+func Erase(ctx context.Context, tx *txn.Tx, h string) error {
+	ch, err := Read(ctx, tx.Reader, h)
+	if err != nil || !ch.Deleted {
+		return cmp.Or(err, pgx.ErrNoRows)
+	}
+	return tx.Run(ctx, "erase channel", sqlDropChannel(tx.Community, ch.ID, true))
+}
+
+// dropChannel deletes a channel for good.
 func dropChannel(ctx context.Context, tx *txn.Tx, id int64) error {
-	return tx.Run(ctx, "delete channel", sqlDeleteChannel(tx.Community, id))
+	return tx.Run(ctx, "delete channel", sqlDropChannel(tx.Community, id, false))
 }

@@ -34,12 +34,14 @@ type channelEventRow struct {
 	OwnsAuthor bool
 }
 
-// sqlChannelEvent returns a visible event in the channel, and whether an agent of @actor wrote it.
+// sqlChannelEvent returns an event in the channel that is visible, or that is hidden and by @actor, and whether an
+// agent of @actor wrote it.
 var sqlChannelEvent = stmt.Query[channelEventArgs, channelEventRow](`
 SELECT e.body, ` + access.Owns("@community", "@actor", "e.pubkey") + ` AS owns_author
 FROM ingest.events e
 WHERE e.community_id = @community AND e.id = @id AND e.channel_id IS NOT DISTINCT FROM @channel_id
-    AND ` + access.Live("@community", "e", access.DatabaseTime))
+    AND (` + access.Live("@community", "e", access.DatabaseTime) + `
+        OR e.pubkey = @actor AND ` + access.Hidden("e") + `)`)
 
 type banChannelEventArgs struct {
 	Community tenant.ID
@@ -161,8 +163,8 @@ func (d *DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetE
 	return notDeletable
 }
 
-// deleteEvent erases the target and blocks its resubmission: with a tombstone if the actor is the
-// author or the author's owner, and with an event ban otherwise.
+// deleteEvent erases the target and leaves a tombstone if the actor is the author or the author's owner.
+// Otherwise, it hides and bans the target.
 func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdict, error) {
 	actor := tx.Actor
 	ch, err := Load(ctx, tx, tx.Channel, actor)
@@ -180,17 +182,18 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 	if v := d.Authorize(ch, actor, target); !v.Accepted() {
 		return v, nil
 	}
-	tx.Erase(ev)
 	if kind.Of(ev.Kind).Readers == kind.Public && ev.Kind != nostr.KindWorkflow {
 		EmitNotice(tx, ch, curationNotice{
 			Type: "message_deleted", Actor: actor.String(), TargetEvent: ev.ID.String(), removalReason: d.reason,
 		})
 	}
 	if target.Author == actor || target.Owned {
+		tx.Erase(ev)
 		return policy.Verdict{}, tx.Run(ctx, "insert tombstone", sqlTombstone(tombstoneArgs{
 			Community: tx.Community, ID: ev.ID, PubKey: ev.PubKey, Deletion: tx.Event.ID,
 		}))
 	}
+	tx.Hide(ev)
 	return policy.Verdict{}, tx.Run(ctx, "ban event", sqlBanChannelEvent(banChannelEventArgs{
 		Community: tx.Community, ID: ev.ID, Reason: "deleted in channel " + ch.H, Actor: actor,
 	}))

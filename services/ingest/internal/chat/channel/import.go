@@ -33,6 +33,9 @@ SELECT EXISTS (SELECT FROM ingest.channel_members
     WHERE community_id = $1 AND channel_id = $2 AND array_position($3::bytea[], pubkey) IS NULL)`,
 	stmt.Uses("channel_members_pkey"))
 
+// InTrash rejects an import into a deleted channel.
+var InTrash = policy.Restricted(`the channel was deleted here; see "apiary community trash"`)
+
 // Source is a channel as another relay's state events describe it.
 type Source struct {
 	spec     Spec
@@ -123,6 +126,9 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 	ch, err := Read(ctx, tx.Reader, s.h)
 	if err != nil {
 		return 0, false, err
+	}
+	if ch.Deleted {
+		return 0, false, &txn.RejectedError{Verdict: InTrash}
 	}
 	if ch.Exists && ch.Private && !s.spec.Private {
 		return 0, false, &txn.RejectedError{Verdict: policy.Restricted("the channel is private here but not at the source")}

@@ -17,7 +17,7 @@ import (
 )
 
 // isOwnerless omits the chats of huddles, whose readers follow from their parent channels.
-var isOwnerless = access.Ownerless("$1", "ch") + `
+var isOwnerless = access.Ownerless("$1", "ch") + ` AND ch.deleted_at IS NULL
     AND NOT EXISTS (SELECT FROM ingest.huddle_chats_by_channel_id($1, ch.id))`
 
 var sqlListOwnerless = stmt.Query3[tenant.ID, string, int, api.OwnerlessChannel](`
@@ -91,7 +91,7 @@ func loadOwnerless(ctx context.Context, tx *txn.Tx, h string) (*Channel, error) 
 	switch {
 	case err != nil:
 		return nil, err
-	case !ch.Exists:
+	case !ch.Exists, ch.Deleted:
 		return nil, errNoChannel
 	}
 	switch ownerless, err := sqlIsOwnerless(tx.Community, ch.ID).One(ctx, tx.Conn); {

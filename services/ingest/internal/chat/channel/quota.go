@@ -43,18 +43,19 @@ SELECT
         SELECT FROM creator CROSS JOIN unnest(@types::text[]) AS t (type)
         CROSS JOIN LATERAL (
             SELECT FROM ingest.channels c
-            WHERE c.type = t.type AND c.community_id = @community AND c.created_by = creator.key LIMIT @member_limit
+            WHERE c.type = t.type AND c.community_id = @community AND c.created_by = creator.key
+                AND c.deleted_at IS NULL LIMIT @member_limit
         ) AS c LIMIT @member_limit) AS created) AS by_member,
     (SELECT count(*) FROM (
         SELECT FROM unnest(@types::text[]) AS t (type)
         CROSS JOIN LATERAL (SELECT FROM ingest.channels c WHERE c.type = t.type AND c.community_id = @community
-            AND public.whole_community(c.community_id) LIMIT @community_limit) AS c
+            AND public.whole_community(c.community_id) AND c.deleted_at IS NULL LIMIT @community_limit) AS c
         LIMIT @community_limit) AS created) AS total,
     `+access.Moderator("@community", "@actor")+` AS is_moderator`,
 	stmt.Uses("agents_owner", "channels_creator"), stmt.ScansCommunity("channels"))
 
-// Quota limits the number of channels or conversations, including archived ones. Zero means
-// unlimited.
+// Quota limits the number of channels or conversations, including archived ones but not deleted ones.
+// Zero means unlimited.
 type Quota struct {
 	// Member limits the number created by one user and that user's agents combined. Community owners
 	// and admins are exempt.

@@ -38,7 +38,8 @@ WITH queued AS (
     INSERT INTO ingest.key_notices (community_id, channel_id, pubkey, replacement, actor, imported, takeover)
     SELECT @community, c.id, @old, @new, @moderator, @imported, @takeover FROM ingest.channels c
     WHERE c.community_id = @community AND c.id = ANY (ARRAY(
-        SELECT m.channel_id FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = @old))
+        SELECT m.channel_id FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = @old
+        UNION ALL SELECT channel_id FROM ingest.hidden_members WHERE community_id = @community AND pubkey = @old))
     RETURNING channel_id
 ), due AS (
     UPDATE ingest.channels c SET members_due_at = least(members_due_at, now()) WHERE c.community_id = @community
@@ -46,7 +47,7 @@ WITH queued AS (
     RETURNING c.id, c.type
 )
 SELECT ARRAY(SELECT id FROM due) AS channels, ARRAY(SELECT id FROM due WHERE type = 'dm') AS conversations`,
-	stmt.Uses("channel_members_pubkey"))
+	stmt.Uses("channel_members_pubkey", "hidden_members_pubkey"))
 
 // sqlRehashConversations recomputes participantsHash for conversations $2. One keeps its old hash if its
 // participants already have another conversation, and remains usable by its ID.

@@ -19,8 +19,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
-// This file is the only writer of channel membership, whatever the cause (ADR 109). It authorizes nobody.
-// It keeps these rules, without reading a channel's other members:
+// This file and roster_hidden.go are the only writers of channel membership, whatever the cause (ADR 109).
+// They authorize nobody. This one keeps these rules, without reading a channel's other members:
 //
 //   - An agent leaves with the owner who brought it, and never outranks that owner.
 //   - Only managers have invites, so that none becomes valid again after a later promotion.
@@ -369,7 +369,9 @@ func moveMember(ctx context.Context, tx *txn.Tx, k command.Replacement, channels
 		Community: tx.Community, Old: k.Old, New: k.New, RoleOrder: roleOrder, Channels: channels,
 	}).Queue(b)
 	sqlMoveMembers(tx.Community, k.Old, k.New).Queue(b)
+	sqlMoveHidden(moveHiddenArgs{Community: tx.Community, Old: k.Old, New: k.New, RoleOrder: roleOrder}).Queue(b)
 	if !k.Takeover { // the agents then leave with their owner
+		sqlMoveHiddenAgents(tx.Community, k.Old, k.New).Queue(b)
 		sqlMoveBroughtAgents(tx.Community, k.Old, k.New).Queue(b)
 	}
 	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {

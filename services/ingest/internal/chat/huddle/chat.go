@@ -29,7 +29,8 @@ type strayReadersRow struct {
 
 // sqlStrayReaders returns the members who cannot see the parent, for the chats that depend on channels
 // $2 and the chats of guests $3. A bot stays while the user who added it can. Unlike sqlUnentitled, it
-// ignores admission, because nobody can join again after a lease is restored.
+// ignores admission, because nobody can join again after a lease is restored. For the same reason, it skips a
+// deleted parent until that is restored.
 var sqlStrayReaders = stmt.Query3[tenant.ID, []int64, [][]byte, strayReadersRow](`
 WITH chats AS (
     SELECT channel_id, parent_id FROM ingest.huddle_chats WHERE parent_id = ANY ($2::bigint[]) AND community_id = $1
@@ -42,7 +43,7 @@ WITH chats AS (
 )
 SELECT (SELECT b.h FROM ingest.channels b WHERE b.community_id = $1 AND b.id = chats.channel_id) AS h, m.pubkey
 FROM chats
-CROSS JOIN ingest.channels_by_id($1, chats.parent_id) AS p
+JOIN ingest.channels_by_id($1, chats.parent_id) AS p ON p.deleted_at IS NULL
 CROSS JOIN LATERAL (
     SELECT m.pubkey, m.role, m.added_by FROM ingest.channel_members m
     WHERE m.community_id = $1 AND m.channel_id = chats.channel_id OFFSET 0) AS m

@@ -50,7 +50,7 @@ const (
 	ConversationHidden Action = "conversation.hidden"
 
 	EventDeleted Action = "event.deleted"
-	EventBanned  Action = "event.banned" // also deletes the event
+	EventBanned  Action = "event.banned" // also hides the event
 	EventAllowed Action = "event.allowed"
 
 	GroupCreated       Action = "group.created"
@@ -126,6 +126,9 @@ const (
 
 	TransferApproved  Action = "transfer.approved" // and waits for another approval
 	TransferWithdrawn Action = "transfer.withdrawn"
+
+	TrashRestored Action = "trash.restored"
+	TrashErased   Action = "trash.erased"
 
 	TurnStarted Action = "turn.started"
 	TurnStopped Action = "turn.stopped"

@@ -57,7 +57,7 @@ func Plain(ve *policy.ValidatedEvent) bool {
 	return !addressed && ve.Command == nil && ve.Deletion == nil && ve.Vanish == nil && ve.Import == nil &&
 		ve.Reaction == nil && ve.Reply == nil && ve.Reference == nil && ve.AgentLink == nil && ve.DueAt == 0 &&
 		len(ve.Attachments) == 0 && len(ve.Files) == 0 && !ve.Event.Kind.IsGiftWrap() &&
-		ve.Event.Tags.Count(nostr.RevisionTag) == 0
+		ve.Event.Kind != nostr.KindReport && ve.Event.Tags.Count(nostr.RevisionTag) == 0
 }
 
 func newState() policy.State {

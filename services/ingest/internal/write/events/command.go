@@ -3,6 +3,7 @@ package events
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -75,6 +76,14 @@ func (t *transaction) executeDeletions(ctx context.Context, conn *pgx.Conn) (err
 		if e.Deletion == nil || !e.verdict.Accepted() {
 			continue
 		}
+		if _, tagged := e.Event.Channel(); tagged && e.Import == nil && !t.state.SeesChannel(e.ValidatedEvent) {
+			// Authors can delete their events in a channel that they have left, or that was deleted.
+			e.withheld = true
+			if !e.erasesInChannel() {
+				e.verdict = policy.NotChannelMember
+				continue
+			}
+		}
 		if len(e.erase) == 0 && e.Import == nil && t.state.Communities[e.Community].Full {
 			e.verdict = policy.StorageFull // it would only add to the log
 			continue
@@ -91,6 +100,12 @@ func (t *transaction) executeDeletions(ctx context.Context, conn *pgx.Conn) (err
 		tx.Origin = e.Origin
 		if e.verdict, err = t.cfg.Commands.Delete(ctx, tx, targets); err != nil {
 			return fmt.Errorf("execute deletion: %w", err)
+		}
+		for i, st := range e.erase {
+			e.erase[i].hidden = slices.ContainsFunc(tx.Effects.Hidden, func(ev *nostr.Event) bool { return ev.ID == st.id })
+		}
+		if err := t.applyHiding(ctx, tx); err != nil {
+			return err
 		}
 	}
 	return nil

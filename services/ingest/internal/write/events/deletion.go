@@ -205,8 +205,11 @@ func (e *entry) authorizeIDs(targets []visibleTarget) error {
 // restricted channel. Former members may only announce deletions of their events in that channel.
 func (e *entry) bypassesRestriction(st *policy.State) bool {
 	_, tagged := e.Event.Channel()
-	return tagged && st.IsReadOnly(e.ValidatedEvent) &&
-		!slices.ContainsFunc(e.erase, func(target storedEvent) bool { return target.channel == e.Channel })
+	return tagged && st.IsReadOnly(e.ValidatedEvent) && !e.erasesInChannel()
+}
+
+func (e *entry) erasesInChannel() bool {
+	return slices.ContainsFunc(e.erase, func(target storedEvent) bool { return target.channel == e.Channel })
 }
 
 func deletionColumns(e *entry) (communities []tenant.ID, ids, pubkeys [][]byte) {

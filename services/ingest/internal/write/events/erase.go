@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -27,20 +28,21 @@ DELETE FROM ingest.events WHERE ctid = ANY (ARRAY(
     ) AS e))`)
 
 // sqlExpireDependents expires the events of kinds $3 that refer to those of the given events that no
-// longer exist. That hides them immediately, and SweepExpired erases them. Their number has no limit, so
-// it takes 100 of each kind, and erasing those expires the next 100. The whole key comes from d, or the
-// planner could join q first and scan all of the community's events.
+// longer exist, or that are hidden without them. That takes effect immediately, and SweepExpired erases them.
+// Their number has no limit, so it takes 100 of each kind, and erasing those expires the next 100. The whole key
+// comes from d, or the planner could join q first and scan all of the community's events.
 var sqlExpireDependents = stmt.Exec3[[]tenant.ID, [][]byte, []nostr.Kind](`
 UPDATE ingest.events e SET expires_at = 1
 FROM unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
+LEFT JOIN ingest.events_by_id(q.community_id, q.id) AS target ON true
 CROSS JOIN unnest($3::integer[]) AS k (kind)
 CROSS JOIN LATERAL (
     SELECT t.community_id, t.seq FROM ingest.event_tags t
     WHERE t.key = ingest.index_key(q.community_id, 'e', ingest.tag_key(q.id)) AND t.community_id = q.community_id
         AND t.kind = k.kind
-        AND NOT EXISTS (SELECT FROM ingest.events x WHERE x.community_id = q.community_id AND x.id = q.id)
-        AND (SELECT x.expires_at FROM ingest.events x WHERE x.community_id = t.community_id AND x.seq = t.seq)
-            IS DISTINCT FROM 1
+        AND (target.id IS NULL OR `+access.Hidden("target")+`)
+        AND (SELECT x.expires_at IS DISTINCT FROM 1 AND (target.id IS NULL OR NOT `+access.Hidden("x")+`)
+            FROM ingest.events x WHERE x.community_id = t.community_id AND x.seq = t.seq)
     LIMIT 100
 ) AS d
 WHERE e.ctid = (SELECT ctid FROM ingest.events WHERE community_id = d.community_id AND seq = d.seq)`,
@@ -77,6 +79,7 @@ type storedEvent struct {
 	dueAt     int64        // a reminder's due time, or 0
 
 	mentionsFiles bool
+	hidden        bool // the deletion's hook has hidden the event, so it stays stored
 }
 
 func newStoredEvent(community tenant.ID, ev *nostr.Event) storedEvent {
@@ -110,6 +113,8 @@ type Row struct {
 	N           int
 	CommunityID tenant.ID
 	Body        commitlog.JSON
+	// Hidden, if the statement has it, is access.Hidden.
+	Hidden bool
 }
 
 // collectStored scans (ordinal, community_id, body) rows and calls found with each 0-based index and

@@ -21,16 +21,18 @@ import (
 const ErasePage = 50
 
 // sqlExpiredCommunities looks at each community, so that the backlog of one does not hide the others.
+// A hidden event has its real expiry as a negative number; see ingest.expiry.
 var sqlExpiredCommunities = stmt.Query2[clock.Time, int, tenant.ID](`
 SELECT c.id FROM ingest.communities c
 CROSS JOIN LATERAL (
-    SELECT expires_at FROM ingest.events WHERE community_id = c.id AND expires_at <= $1 ORDER BY expires_at LIMIT 1
+    SELECT expires_at FROM ingest.events
+    WHERE community_id = c.id AND expires_at BETWEEN -$1::bigint AND $1 ORDER BY expires_at LIMIT 1
 ) AS oldest
 ORDER BY oldest.expires_at LIMIT $2`, stmt.Scans("communities"), stmt.Uses("events_expiry"))
 
 var sqlExpired = stmt.Query3[clock.Time, tenant.ID, int, int64](`
 SELECT seq FROM ingest.events
-WHERE expires_at <= $1 AND community_id = $2
+WHERE expires_at BETWEEN -$1::bigint AND $1 AND community_id = $2
 ORDER BY expires_at LIMIT $3`, stmt.Uses("events_expiry"))
 
 var sqlEventsAt = stmt.Query2[tenant.ID, []int64, Row](`

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -25,7 +26,7 @@ type versionsArgs struct {
 
 // sqlVersions returns the stored event at each address.
 var sqlVersions = stmt.Query[versionsArgs, Row](`
-SELECT q.n, q.community_id, e.body
+SELECT q.n, q.community_id, e.body, ` + access.Hidden("e") + ` AS hidden
 FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
 CROSS JOIN ingest.addresses_by_key(q.community_id, q.kind, q.pubkey, q.d) AS a
@@ -129,6 +130,9 @@ func queueVersions(b *pgx.Batch, entries []*entry) error {
 		for _, row := range rows {
 			if err := compare(row); err != nil {
 				return err
+			}
+			if row.Hidden { // its author sees no version
+				current[row.N-1] = nostr.ID{}
 			}
 		}
 		for i, e := range entries {

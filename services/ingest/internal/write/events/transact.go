@@ -172,6 +172,9 @@ func (t *transaction) applyEffects(ctx context.Context, tx *txn.Tx, traceparent 
 	t.committed = append(t.committed, tx.Effects.Committed...)
 	t.records = append(t.records, tx.Effects.Audit...)
 	t.revocations = append(t.revocations, tx.Effects.Revocations...)
+	if err := t.applyHiding(ctx, tx); err != nil {
+		return err
+	}
 	for _, ev := range tx.Effects.Erased {
 		list := []storedEvent{newStoredEvent(tx.Community, ev)}
 		if err := t.detachReplies(ctx, tx.Conn, list, 1); err != nil {

@@ -95,7 +95,7 @@ func (t *transaction) queueEffects(b *pgx.Batch, e *entry) {
 	case !e.IsStored():
 		queueRecordCommand(b, e)
 	case e.Deletion != nil:
-		queueErase(b, e.erase, true)
+		queueErase(b, slices.DeleteFunc(slices.Clone(e.erase), func(st storedEvent) bool { return st.hidden }), true)
 		queueTombstones(b, e)
 		t.auditDeletion(e)
 		if e.Import != nil {
@@ -116,12 +116,15 @@ func (t *transaction) audit(e *entry, action audit.Action, object audit.Object) 
 	t.records = append(t.records, commitlog.Attribute(record, e.Origin))
 }
 
-// queueRecords queues the audit records and purges. They refer to the end of the log, so they come
-// after the append.
+// queueRecords queues the audit records, purges and reports' targets. They refer to the end of the log, so
+// they come after the append.
 func (t *transaction) queueRecords(b *pgx.Batch, stored []*entry) error {
 	for _, e := range stored {
 		if e.Vanish != nil {
 			commitlog.Purge{Community: e.Community, PubKey: &e.Event.PubKey, Until: e.Event.CreatedAt}.Queue(b)
+		}
+		if e.Event.Kind == nostr.KindReport {
+			t.queueReported(b, e)
 		}
 	}
 	if len(stored) == 0 { // the transaction may be a retry that found nothing to change

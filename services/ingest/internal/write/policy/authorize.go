@@ -314,10 +314,11 @@ func authorizeChannel(ve *ValidatedEvent, st *State) Verdict {
 	if ve.Channel == "" {
 		return Verdict{}
 	}
-	if !channelVisible(ve, st) {
+	switch visible := st.SeesChannel(ve); {
+	case !visible && ve.Deletion != nil: // package events rejects it unless it finds a target in the channel
+		return Verdict{}
+	case !visible:
 		return NotChannelMember
-	}
-	switch {
 	case ve.Deletion != nil: // also in archived channels, and by former members
 	case st.Channels[ve.ChannelKey()].Archived:
 		return ChannelArchived
@@ -332,8 +333,8 @@ func (st *State) IsReadOnly(ve *ValidatedEvent) bool {
 	return st.Channels[ve.ChannelKey()].Restricted && !isChannelMember(ve, st)
 }
 
-// channelVisible reports whether ve's channel exists and is visible to its writers.
-func channelVisible(ve *ValidatedEvent, st *State) bool {
+// SeesChannel reports whether ve's channel exists and is visible to its writers.
+func (st *State) SeesChannel(ve *ValidatedEvent) bool {
 	ch, exists := st.Channels[ve.ChannelKey()]
 	member := !ve.Forwarded && isChannelMember(ve, st)
 	return exists && st.user(ve.Community, ve.Actor()).Sees(access.Channel{Private: ch.Private, Member: member})

@@ -87,6 +87,8 @@ func authorizeImport(ve *ValidatedEvent, st *State, community Community) Verdict
 	switch {
 	case ve.Vanish != nil:
 		return authorizeVanish(ve, st)
+	case st.Stored[ve.Key()] && st.BannedEvents[ve.Key()]:
+		return BannedEvent
 	case st.Stored[ve.Key()] && (allowed || ve.Event.Kind != nostr.KindDeleteEvent): // duplicate removals are reapplied
 		return Duplicate
 	case st.Banned[author] && !st.Lapsed[author] && !st.Retired[author] && !ve.Import.Complete:

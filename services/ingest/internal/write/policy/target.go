@@ -70,7 +70,7 @@ func ResolveTargets(ve *ValidatedEvent, st *State) *ValidatedEvent {
 	t, ok := st.target(ve.Community, ve.Reaction.Target)
 	if ok {
 		resolved.Channel = t.Channel
-		ok = t.Channel == "" || ve.Import != nil || channelVisible(&resolved, st)
+		ok = t.Channel == "" || ve.Import != nil || st.SeesChannel(&resolved)
 	}
 	if !ok {
 		resolved.Channel = ""

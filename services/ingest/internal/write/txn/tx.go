@@ -92,17 +92,18 @@ type Tx struct {
 	Now int64
 	// State is shared by the whole batch. Envelope headers take their ACL versions from it.
 	State *policy.State
-	// Effects is filled by Emit, Erase, Audit and the Revoke methods.
+	// Effects is filled by Emit, Erase, Hide, Show, Audit and the Revoke methods.
 	Effects Effects
 }
 
 // Effects is the work that a Tx leaves for package events. It is discarded on rollback.
 type Effects struct {
-	Drafts      []Draft
-	Erased      []*nostr.Event
-	Audit       []*busv1.AuditRecord
-	Revocations []Revocation
-	Access      AccessChange
+	Drafts        []Draft
+	Erased        []*nostr.Event
+	Hidden, Shown []*nostr.Event
+	Audit         []*busv1.AuditRecord
+	Revocations   []Revocation
+	Access        AccessChange
 	// RevokedAgents holds the agents to revoke as if their owners had asked.
 	RevokedAgents []Agent
 	// Rosters holds the huddle rosters to announce after the commit.
@@ -153,6 +154,13 @@ func (tx *Tx) Audit(action audit.Action, object audit.Object) {
 // Erase deletes a stored event and its dependent rows after the handler returns. It does not
 // prevent resubmission.
 func (tx *Tx) Erase(ev *nostr.Event) { tx.Effects.Erased = append(tx.Effects.Erased, ev) }
+
+// Hide makes a stored event, its edits and its attachments unreadable after the handler returns. The caller must
+// record the removal where package trash finds it, or nothing would erase the event.
+func (tx *Tx) Hide(ev *nostr.Event) { tx.Effects.Hidden = append(tx.Effects.Hidden, ev) }
+
+// Show undoes Hide, unless the event is still banned, or depends on another hidden event.
+func (tx *Tx) Show(ev *nostr.Event) { tx.Effects.Shown = append(tx.Effects.Shown, ev) }
 
 // Revocation tells gateways which connections to revalidate after a commit. Exactly one of PubKey,
 // Network, All and Reconnect is set.
