@@ -61,7 +61,7 @@ func TestManage_AppliesEachChange(t *testing.T) {
 	apply("banevent", note.ID, "off topic")
 	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "event was removed by a moderator",
 		c.submit(submitAs(community, note, "bob")))
-	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events`))
+	require.Equal(t, 1, h.count(`SELECT count(*) FROM workflow.live_events`))
 
 	for _, text := range []string{"192.0.2.77/24", "::ffff:192.0.2.1/120", "192.0.2.0/24"} {
 		apply("blockip", text)

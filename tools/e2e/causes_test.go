@@ -417,7 +417,7 @@ func testHeldFile(t *testing.T, h hosting) {
 
 	statusAfter(http.MethodPut)
 	h.cluster.Set(t, h.host, api.Settings{LegalHold: new(false)})
-	require.Equal(t, http.StatusNotFound, statusAfter(http.MethodDelete), "the file ends with the hold")
+	require.Equal(t, http.StatusOK, statusAfter(http.MethodDelete), "the trash keeps the file after the hold")
 }
 
 func testLegalHold(t *testing.T, h hosting) {

@@ -269,6 +269,14 @@ func memberRef(host, name string) api.MemberRef {
 	return api.MemberRef{CommunityRef: api.CommunityRef{Host: host}, PubKey: nostrtest.PubKey(name).String()}
 }
 
+// EraseChannel erases a deleted channel as the operator, which frees its ID.
+func (c *Cluster) EraseChannel(tb testing.TB, host, id string) {
+	tb.Helper()
+	operate(tb, c, api.EraseTrash, api.TrashRequest{
+		CommunityRef: api.CommunityRef{Host: host}, TrashRef: api.TrashRef{Type: api.TrashChannel, ID: id},
+	})
+}
+
 // PutHost adds an alias to the community at host.
 func (c *Cluster) PutHost(tb testing.TB, host, alias string) {
 	tb.Helper()

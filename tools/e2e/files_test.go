@@ -284,6 +284,7 @@ func testFileAfterExpiration(f *fileFixture) {
 func testFileInRecreatedChannel(f *fileFixture) {
 	d, _ := f.share()
 	f.command(f.alice, nostr.KindDeleteChannel, "secret")
+	f.cluster.EraseChannel(f, f.host, "secret")
 	f.command(f.mallory, nostr.KindCreateChannel, "secret")
 	f.requireReaders(d, "alice")
 }
@@ -293,6 +294,7 @@ func testFileInReplayedMessage(f *fileFixture) {
 	d, _ := f.share()
 	captured := chatIn(f.alice, "secret", nostrtest.Content(d.URL))
 	f.command(f.alice, nostr.KindDeleteChannel, "secret")
+	f.cluster.EraseChannel(f, f.host, "secret")
 	f.command(f.mallory, nostr.KindCreateChannel, "secret")
 	f.cluster.SetAccess(f.T, f.host, api.AccessPublic)
 	require.Contains(f, f.dial("mallory").Publish(captured).Message, "does not match authenticated identity")
@@ -399,11 +401,11 @@ WHERE pubkey = $1 AND community_id = (SELECT community_id FROM ingest.community_
 
 func testAuditLogHidesHashes(f *fileFixture) {
 	d := f.upload("alice", 1)
-	require.NoError(f, f.http("alice").DeleteBlob(f.Context(), d.SHA256))
 	for _, method := range []string{http.MethodPut, http.MethodDelete} {
 		path := "/api/media/blocked/" + d.SHA256.String()
 		require.NoError(f, callPath(f.Context(), f.http(f.admin), method, path, nil, &struct{}{}))
 	}
+	require.NoError(f, f.http("alice").DeleteBlob(f.Context(), d.SHA256))
 	export := awaitAudit(f.T, f.cluster, f.host, f.admin, "blob.uploaded", "blob.deleted", "blob.unblocked")
 	require.NotContains(f, export, d.SHA256.String())
 }

@@ -155,6 +155,7 @@ func TestGit(t *testing.T) {
 		local.Fails("archived", "push", as("alice"), "main:late")
 		mustCommand(t, alice, nostr.KindEditMetadata, dev, tag("archived", "false"))
 		mustCommand(t, alice, nostr.KindDeleteChannel, dev)
+		c.EraseChannel(t, host, "dev")
 		mustCommand(t, outsider, nostr.KindCreateChannel, dev, tag("name", "takeover"))
 		local.Fails("not found", "fetch", as("outsider"))
 	})

@@ -165,9 +165,16 @@ var matrixColumns = []column{
 		agentLacks: allRights,
 	},
 	{
+		name: "channel deleted", short: true, turn: true, turnLacks: allRights,
+		arrange: func(s *scene) { s.visibility = "public" },
+		revoke:  (*scene).deleteChannel,
+		lacks:   channelRights | ownWorkflows,
+	},
+	{
 		name: "channel recreated by its owner", turn: true, turnLacks: allRights,
 		revoke: func(s *scene) {
 			s.command(s.owner, nostr.KindDeleteChannel, s.inChannel())
+			s.c.EraseChannel(s, s.host, sceneChannel)
 			s.createChannel(s.owner)
 		},
 		lacks:        channelRights | sameChannel | ownWorkflows,
@@ -178,6 +185,7 @@ var matrixColumns = []column{
 		arrange: func(s *scene) { s.joins = false },
 		revoke: func(s *scene) {
 			s.command(s.owner, nostr.KindDeleteChannel, s.inChannel())
+			s.c.EraseChannel(s, s.host, sceneChannel)
 			outsider := s.dialPerson()
 			s.createChannel(outsider)
 			s.command(outsider, nostr.KindPutUser, s.inChannel(), pTag(s.key("owner")))
@@ -192,6 +200,7 @@ var matrixColumns = []column{
 			member := s.dialPerson()
 			live := member.Subscribe(s.newMessages())
 			s.command(s.owner, nostr.KindDeleteChannel, s.inChannel())
+			s.c.EraseChannel(s, s.host, sceneChannel)
 			live.NextFrame() // fanout has closed the channel's subscriptions
 			s.createChannel(member)
 			s.command(member, nostr.KindPutUser, s.inChannel(), pTag(s.key("owner")))
@@ -200,6 +209,12 @@ var matrixColumns = []column{
 		agentLacks:   channelRights,
 		limitedLacks: allRights,
 	},
+}
+
+// deleteChannel puts the channel into the trash.
+func (s *scene) deleteChannel() {
+	s.command(s.owner, nostr.KindDeleteChannel, s.inChannel())
+	s.deleted = true
 }
 
 // demote makes the person an ordinary member of the community.

@@ -57,6 +57,9 @@ var notificationRows = []row{
 				return func() bool { return false }
 			}
 			return func() bool {
+				if h.deleted { // nobody can post
+					return false
+				}
 				key := h.cfg.Key.PubKey()
 				message := h.say(nostrtest.Tag("p", key.String()))
 				h.c.Settle(h, h.host)

@@ -235,6 +235,15 @@ func routeRow(route, query, body string, needs rights, scope string) row {
 	}
 }
 
+func blockPath(file blossom.Descriptor) string { return "/api/media/blocked/" + file.SHA256.String() }
+
+func (h *holder) uploadText() (file blossom.Descriptor) {
+	response, ok := h.blossom(http.MethodPut, "/upload", blossom.Upload, newText())
+	require.True(h, ok, response)
+	require.NoError(h, json.Unmarshal([]byte(response), &file))
+	return file
+}
+
 var adminRows = []row{
 	{
 		name: "audit entries", covers: []string{"GET /audit/entries"}, needs: moderate | sameCommunity,
@@ -279,11 +288,25 @@ var adminRows = []row{
 		},
 	},
 	routeRow("GET /api/media/usage", "", "", moderate, ""),
-	routeRow("PUT /api/media/blocked/{blob}", "", "", moderate, ""),
+	{
+		name: "block a file", covers: []string{"PUT /api/media/blocked/{blob}"}, needs: moderate,
+		prepare: func(h *holder) func() bool {
+			path := blockPath(h.targetOwner().uploadText())
+			return func() bool { return h.can(http.MethodPut, path, "") }
+		},
+	},
+	{
+		name: "block a file of the channel", covers: []string{"PUT /api/media/blocked/{blob}"}, needs: moderate | readData,
+		prepare: func(h *holder) func() bool {
+			file := h.newHolder(person, h.host, client.Config{Key: nostrtest.Key(h.key("owner"))}).uploadText()
+			h.command(h.owner, nostr.KindChat, h.inChannel(), attaching(file))
+			return func() bool { return h.can(http.MethodPut, blockPath(file), "") }
+		},
+	},
 	{
 		name: "unblock a file", covers: []string{"DELETE /api/media/blocked/{blob}"}, needs: moderate,
 		prepare: func(h *holder) func() bool {
-			path := "/api/media/blocked/" + blossom.Hash(sha256.Sum256([]byte(rand.Text()))).String()
+			path := blockPath(h.targetOwner().uploadText())
 			require.True(h, h.targetOwner().can(http.MethodPut, path, ""), h.lastResponse)
 			return func() bool { return h.can(http.MethodDelete, path, "") }
 		},

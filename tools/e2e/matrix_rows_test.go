@@ -165,6 +165,10 @@ func liveRow(name string, k nostr.Kind) row {
 		s := h.dial()
 		s.ask(wire.AppendReq(nil, "live", s.newMessages()), wire.LabelEOSE)
 		return func() bool {
+			if s.deleted { // nothing can be published, and the subscription must end
+				s.read(wire.LabelClosed)
+				return false
+			}
 			// Once a witness on the same gateway has a later event, the holder has been sent the first or
 			// never will be.
 			witness := e2e.DialHost(s, s.c.Gateway(1), s.host, s.key("owner"))

@@ -51,6 +51,8 @@ type scene struct {
 	joins bool
 	// visibility is the channel's tag, "private" or "public".
 	visibility string
+	// deleted is set once the channel is in the trash, where not even its owner can act.
+	deleted bool
 
 	owner *e2e.Client // owns the community and the channel at host
 	// note is outside any channel. message attaches file, and reply answers it.

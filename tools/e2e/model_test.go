@@ -171,6 +171,9 @@ func TestChannels_MatchModel(t *testing.T) {
 			}
 			m = s.After
 			channelmodel.Pick(rt, "witness", actors...).requireStored(rt, h, &m)
+			if s.Allowed && s.Kind == nostr.KindDeleteChannel { // the model reuses the ID
+				c.EraseChannel(t, "localhost", h)
+			}
 		}
 		for _, a := range actors {
 			a.requireStored(rt, h, &m)

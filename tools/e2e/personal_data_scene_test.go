@@ -78,6 +78,7 @@ func newLeaverScene(co *company) *leaverScene {
 	o.writeWithOldKey()
 	o.writeMessages()
 	o.writeSettings()
+	o.fillTrash()
 	o.useWorkflows()
 	o.useAgents()
 	co.c.Settle(co, co.host)
@@ -156,6 +157,20 @@ func (o *leaverScene) writeMessages() {
 	shared := o.mark("sharedfile")
 	o.upload(bob, shared)
 	o.shared = o.upload(o.olga.api, shared)
+}
+
+// fillTrash has Olga delete some of Bob's work.
+func (o *leaverScene) fillTrash() {
+	bob := o.bob.Client
+	removed := o.publish(bob, sdk.NewMessage("team", o.mark("removed")))
+	o.must(bob.EditMessage(o.Context(), removed, o.mark("removededit")))
+	o.olga.MustPublish(channelEvent(nostr.KindDeleteEvent, "team", eTag(removed))...)
+	file := o.upload(bob, o.mark("blockedfile"))
+	o.must(api.BlockBlob.Call(o.Context(), o.olga.api, api.BlobRef{Blob: file.SHA256.String()}))
+	o.publish(o.olga.api, sdk.CreateChannel(sdk.ChannelOptions{ID: "gone", Name: "gone"}))
+	o.publish(bob, sdk.JoinChannel("gone", ""))
+	o.publish(bob, sdk.NewMessage("gone", o.mark("deletedchannel")))
+	o.publish(o.olga.api, sdk.DeleteChannel("gone"))
 }
 
 func (o *leaverScene) writeSettings() {

@@ -122,6 +122,7 @@ func testApprovalDestination(t *testing.T, h hosting) {
 		turn.write(ev)
 	}
 	h.publish(alice, sdk.DeleteChannel("replaced"))
+	h.cluster.EraseChannel(h.t, h.host, "replaced")
 	h.channel(bob, "replaced", "private")
 	h.publish(bob, sdk.AddMember("replaced", agent.PubKey, ""))
 	h.setPrivate(alice, "opened", false)

@@ -58,7 +58,7 @@ func testRepeatedImport(h *historyTest) {
 
 	h.run(args...)
 	require.Equal(h, []string{"member", "owner"}, h.rows(host, "ingest.community_members", "role"))
-	require.NotContains(h, h.rows(host, "ingest.channels", "h"), "deleted")
+	require.Contains(h, h.rows(host, "ingest.channels", "h || ' ' || (deleted_at IS NOT NULL)"), "deleted true")
 }
 
 func testReplacedKey(h *historyTest) {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -178,4 +179,36 @@ func TestLogin_SurvivesRotationAndRestoreWithoutLeakingSecrets(t *testing.T) {
 	_, err = api.GetSettings.Call(t.Context(), old, api.Empty{})
 	require.ErrorIs(t, err, client.ErrAuth, "a restore must end every session")
 	require.Contains(t, target.run("logout --key laptop.key"), "true")
+}
+
+// The steps are those of "Beside the original" in services/docs/how-to/backup.md.
+func TestRestore_BringsBackAPrivateChannelWithCompanySignIn(t *testing.T) {
+	provider := oidctest.New(t)
+	provider.SetAccount("ada", oidctest.Claims{})
+	s := newSite(t, pgtest.URL(t))
+	s.serveWithProviders()
+	s.run("community set localhost access=closed")
+	s.run("sign-in set --issuer %s --client-id %s --client-secret %s --admit-all --key data/operator.key",
+		provider.URL, oidctest.ClientID, provider.Settings().ClientSecret)
+	s.login(provider, "ada", "alice.key")
+	s.run("client channel create Den --id den --private")
+	s.run("client send den marmalade")
+	identity, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	s.run("backup relay.age --recipient %s", identity.Recipient())
+	s.run("client channel delete den")
+
+	s.run("restore relay.age --identity %s --community localhost --as copy.internal --beside",
+		s.write("backup.key", identity.String()))
+	key := s.field("source_key", s.run("export copy.internal all.jsonl"))
+	lines := slices.DeleteFunc(strings.Split(s.read("all.jsonl"), "\n"),
+		func(line string) bool { return !strings.Contains(line, `"den"`) })
+	s.write("channel.jsonl", strings.Join(lines, "\n"))
+	const load = "import localhost channel.jsonl --source-key %s"
+	_, err = s.try(load, key)
+	require.Error(t, err, "the channel is still in the trash")
+
+	s.run("community trash erase localhost channel den")
+	s.await(`"rejected":0`, load, key)
+	require.Contains(t, s.run("client history den"), "marmalade")
 }

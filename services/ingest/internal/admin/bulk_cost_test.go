@@ -107,6 +107,7 @@ func TestSweepDeleted_ReadsEachEventOnce(t *testing.T) {
 	t.Parallel()
 	f := newBotFixture(t)
 	f.MustSend("owner", nostr.KindDeleteChannel, "a")
+	f.EmptyTrash()
 	read := f.entriesRead(func() {
 		f.drain(func(ctx context.Context, limit int) (int, error) {
 			return f.Channels.SweepDeleted(ctx, clock.Assume(time.Now().Add(time.Minute)), limit)

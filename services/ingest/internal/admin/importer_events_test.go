@@ -170,6 +170,9 @@ func TestImport_RejectsWhatADeletedChannelWouldSwallow(t *testing.T) {
 	require.Equal(t, []string{"REJECTED", "REJECTED"}, f.importEvents(old, f.message("hall", "new")))
 	require.NotContains(t, f.exportEvents(), old)
 	require.NotContains(t, f.exportState(), nostr.KindChannelMetadata)
+
+	f.EmptyTrash()
+	require.Equal(t, []string{"REJECTED"}, f.importEvents(old), "the sweep would erase it")
 }
 
 // Every lease has ended in a copy that was restored beside its original.

@@ -27,7 +27,7 @@ func TestModerate_LogsEveryChange(t *testing.T) {
 	network := netip.MustParsePrefix("192.0.2.0/24")
 	changes := []moderation.Change{
 		moderation.BanPubKey(bob), moderation.UnbanPubKey(bob), moderation.AllowPubKey(bob), moderation.UnallowPubKey(bob),
-		moderation.BanEvent(nostr.ID{1}),
+		moderation.BanEvent(f.MustSend("carol", nostr.KindText, "").ID),
 		moderation.AllowEvent(nostr.ID{1}),
 		moderation.AllowKind(1), moderation.DisallowKind(1), moderation.BlockNetwork(network),
 		moderation.UnblockNetwork(network),
@@ -184,22 +184,21 @@ func TestBanEvent_ErasesAndBlocksEvent(t *testing.T) {
 	bad := f.ValidatedEvent("bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
 	kept, elsewhere := f.ValidatedEvent("bob"),
 		f.ValidatedEventIn(second, "bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
-	never := f.ValidatedEvent("alice", nostrtest.Content("never seen"))
 	f.MustAccept(bad, kept, elsewhere)
 	require.EqualValues(t, 1, f.Moderate(moderation.BanEvent(bad.Event.ID)))
 	require.EqualValues(t, 1, f.Moderate(moderation.BanEvent(bad.Event.ID)))
-	f.Moderate(moderation.BanEvent(never.Event.ID))
+	require.Equal(t, policy.BannedEvent, f.Submit(bad))
+	f.EmptyTrash()
 	f.RequireStored(kept, elsewhere)
 	require.Equal(t, policy.BannedEvent, f.Submit(bad))
-	require.Equal(t, policy.BannedEvent, f.Submit(never))
-	require.Equal(t, 2, f.Count(`SELECT count(*) FROM ingest.banned_events WHERE reason = 'because'`))
-	require.Equal(t, 2, f.Count(`SELECT count(*) FROM ingest.decided_reports`))
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.banned_events WHERE reason = 'because'`))
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.decided_reports`))
 
 	f.Moderate(moderation.AllowEvent(bad.Event.ID))
 	f.Moderate(moderation.AllowEvent(kept.Event.ID))
 	f.MustAccept(bad)
 	f.RequireStored(kept, elsewhere, bad)
-	require.Equal(t, 3, f.Count(`SELECT count(*) FROM ingest.decided_reports`))
+	require.Equal(t, 2, f.Count(`SELECT count(*) FROM ingest.decided_reports`))
 
 	// A new decision updates the time, so it also covers newer reports.
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.decided_reports SET decided_at = now() - interval '1 day'`)

@@ -141,6 +141,7 @@ func TestResign_ReplacesState(t *testing.T) {
 	require.Len(t, want, 9)
 	f.CreateChannel("deleted")
 	f.MustAccept(f.ValidatedEvent("owner", nostrtest.Kind(nostr.KindDeleteChannel), nostrtest.Channel("deleted")))
+	f.EmptyTrash()
 	f.MustAccept(f.ValidatedEvent("old", nostrtest.Kind(10002))) // published by the holder of the leaked key
 
 	current := restart(t, f, "new", "old")

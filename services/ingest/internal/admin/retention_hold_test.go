@@ -94,7 +94,7 @@ func TestHold_KeepsDeletedAndEditedTextForAnAuditedExport(t *testing.T) {
 	f.MustAccept(banned, edited, f.Chat("bob", "hall", "edit", nostrtest.Kind(nostr.KindMessageEdit), storetest.E(edited)),
 		article("draft", 0), article("final", 1))
 	f.Moderate(moderation.BanEvent(banned.Event.ID))
-	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 9`), "readers see the deletions")
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM workflow.live_events WHERE kind = 9`), "readers see the deletions")
 
 	require.Equal(t, []string{"-by its author", "-by a moderator", "original", "edit", "-draft", "final"},
 		export(f, false))

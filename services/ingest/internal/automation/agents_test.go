@@ -153,6 +153,7 @@ func TestAgents_FingerprintNeverPassesToAnotherChannel(t *testing.T) {
 	require.Equal(t, agent.Fingerprints[0], f.ask("bob", agent, "shop").Fingerprint)
 
 	f.MustSend("alice", nostr.KindDeleteChannel, "shop")
+	f.EmptyTrash()
 	f.channel("bob", "shop", "open")
 	f.MustSend("bob", nostr.KindPutUser, "shop", mention(agent))
 	require.NotEqual(t, agent.Fingerprints[0], f.ask("bob", agent, "shop").Fingerprint)

@@ -159,6 +159,7 @@ func TestSave_OnlyCommunityAdminRecoversFromDeletedChannel(t *testing.T) {
 	f := newTeam(t)
 	f.manage(nostr.KindRemoveUser, storetest.P("bob"))
 	f.manage(nostr.KindDeleteChannel)
+	f.EmptyTrash()
 	require.Contains(t, f.adopt("bob", "bob"), "no longer a member")
 	require.Contains(t, f.delete("bob", "site"), "no longer a member")
 	require.Empty(t, f.adopt("admin", "admin"))

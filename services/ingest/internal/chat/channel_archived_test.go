@@ -42,5 +42,6 @@ func TestArchive_AllowsOnlyCleanupAndRevocation(t *testing.T) {
 	h.mustReject(policy.NotChannelMember.Message, "carol", nostr.KindDeleteChannel)
 
 	h.mustSend("alice", nostr.KindDeleteChannel)
+	h.EmptyTrash()
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.channels`))
 }

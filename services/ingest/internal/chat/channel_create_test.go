@@ -115,6 +115,7 @@ func TestCreate_ReusedIDGetsHigherACLVersion(t *testing.T) {
 	}
 	before := h.channelVersion()
 	h.mustSend("alice", nostr.KindDeleteChannel)
+	h.EmptyTrash()
 	h.mustSend("bob", nostr.KindCreateChannel, nostrtest.Tag("name", "Second"))
 	require.Greater(t, h.channelVersion(), before+1, "the deletion also bumps the version")
 }
@@ -130,6 +131,7 @@ func TestCreate_ReusedIDGetsNewStateEvents(t *testing.T) {
 		seen[stateEvent(h.Fixture, "hall", kind).ID] = true
 	}
 	h.mustSend("alice", nostr.KindDeleteChannel)
+	h.EmptyTrash()
 	h.mustSend("bob", nostr.KindCreateChannel, nostrtest.Tag("name", "Second"))
 	for _, kind := range kinds {
 		require.False(t, seen[stateEvent(h.Fixture, "hall", kind).ID], "kind %d reuses an event ID", kind)

@@ -78,6 +78,9 @@ func TestCommands_MatchModel(t *testing.T) {
 			if !s.Allowed {
 				require.Nil(rt, result.Published, "a rejected command must publish nothing")
 			}
+			if s.Kind == nostr.KindDeleteChannel { // the model reuses the ID
+				f.EmptyTrash()
+			}
 			m = s.After
 			after := readAccess(f, h)
 			require.Equal(rt, m.Exists, after.exists)

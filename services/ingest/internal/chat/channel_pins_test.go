@@ -35,6 +35,7 @@ func TestPins_MirrorsTheLatestList(t *testing.T) {
 
 	pin(one)
 	h.mustSend("alice", nostr.KindDeleteChannel)
+	h.EmptyTrash()
 	h.mustSend("bob", nostr.KindCreateChannel, nostrtest.Tag("name", "Other"))
 	require.Nil(t, stateEvent(h.Fixture, "hall", nostr.KindChannelPins), "a new channel must not inherit pins")
 }

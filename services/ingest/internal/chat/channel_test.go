@@ -71,6 +71,7 @@ FROM ingest.channels, generate_series(0, 1) AS other, generate_series(1, 4) AS r
 	require.NoError(t, err)
 	h.mustReject("only owner can delete group", "bob", nostr.KindDeleteChannel)
 	row := h.mustSend("alice", nostr.KindDeleteChannel)
+	h.EmptyTrash()
 	require.Len(t, emitted(t, row, nostr.KindMemberRemoved), 2)
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.channels`))
 	require.Zero(t, h.Count(`
@@ -88,7 +89,6 @@ WHERE e.channel_id IS NULL AND kind NOT IN (44100, 44101)`), "channel events mus
 		require.NoError(t, err)
 		return n
 	}
-	require.Zero(t, sweep(time.Now().Add(-time.Hour)), "events are kept during the grace period")
 	for sweep(time.Now().Add(time.Minute)) > 0 {
 	}
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.deleted_channels`))

@@ -91,6 +91,7 @@ func TestToken_DoesNotCoverRecreatedChannel(t *testing.T) {
 	single := issue(t, f, "owner", "ops")
 	both := issue(t, f, "owner", "ops", "dev")
 	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteChannel, nostrtest.Channel("ops")))
+	f.EmptyTrash()
 	f.CreateChannel("ops", nostrtest.Tag("name", "Impostor"))
 	_, err := single()
 	require.Equal(t, fault.AuthRequired, fault.ReasonOf(err), "an empty list would cover all channels")
@@ -118,6 +119,7 @@ func TestListTokens_OmitsTokenWhoseChannelsAreDeleted(t *testing.T) {
 	f.CreateChannel("ops")
 	issue(t, f, "owner", "ops")
 	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteChannel, nostrtest.Channel("ops")))
+	f.EmptyTrash()
 	owner := f.Caller("owner")
 	list, err := (&credential.Server{DB: f.Events}).ListTokens(t.Context(), owner, api.TokenQuery{Issuer: owner.PubKey})
 	require.NoError(t, err)
@@ -131,6 +133,7 @@ func TestCreateToken_ReplacesTokensWhoseChannelsAreDeleted(t *testing.T) {
 		issue(t, f, "owner", "ops")
 	}
 	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteChannel, nostrtest.Channel("ops")))
+	f.EmptyTrash()
 	issue(t, f, "owner")
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.credentials`))
 }

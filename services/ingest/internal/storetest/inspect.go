@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -72,7 +73,8 @@ func (f *Fixture) ChannelEvents(h string, kind nostr.Kind) (list []*nostr.Event)
 	f.T.Helper()
 	rows, err := f.Admin.Query(f.T.Context(), `
 SELECT e.body FROM ingest.events e JOIN ingest.channels c ON c.community_id = e.community_id AND c.id = e.channel_id
-WHERE c.community_id = $1 AND c.h = $2 AND e.kind = $3 ORDER BY e.seq`, f.Community, h, kind)
+WHERE c.community_id = $1 AND c.h = $2 AND e.kind = $3 AND c.deleted_at IS NULL AND NOT `+access.Hidden("e")+`
+ORDER BY e.seq`, f.Community, h, kind)
 	require.NoError(f.T, err)
 	bodies, err := pgx.CollectRows(rows, pgx.RowTo[commitlog.JSON])
 	require.NoError(f.T, err)

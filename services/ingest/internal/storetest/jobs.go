@@ -2,10 +2,13 @@ package storetest
 
 import (
 	"context"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/trash"
 )
 
 // maxSteps fails a job that never runs out of work.
@@ -27,6 +30,19 @@ func (f *Fixture) SettleAgents() {
 func (f *Fixture) drain(page func(ctx context.Context, limit int) (int, error)) {
 	f.T.Helper()
 	f.finish(lifecycle.UntilEmpty(10, page))
+}
+
+// Trash returns the server of the trash.
+func (f *Fixture) Trash() *trash.Server {
+	return &trash.Server{DB: f.Events, Communities: f.Communities}
+}
+
+// EmptyTrash erases what is in the trash, as if its period had passed. A channel's events wait for their own sweep.
+func (f *Fixture) EmptyTrash() {
+	f.T.Helper()
+	f.drain(func(ctx context.Context, limit int) (int, error) {
+		return f.Trash().Sweep(ctx, clock.Assume(time.Now().Add(time.Minute)), limit)
+	})
 }
 
 func (f *Fixture) finish(step lifecycle.Step) {

@@ -72,6 +72,8 @@ var unaudited = map[string]string{
 	api.GiveConsent.Route.Pattern:      "is audited like CreateToken",
 	api.SetOperatorKey.Route.Pattern:   "covered by TestServe_RemovesAReplacedOperatorKey",
 	api.KeepDelegation.Route.Pattern:   "covered by e2e.TestDelegations",
+	api.RestoreTrash.Route.Pattern:     "covered by the tests of the trash",
+	api.EraseTrash.Route.Pattern:       "covered by the tests of the trash",
 	api.RevokeGrant.Pattern:            "is audited like RevokeToken",
 	api.AcceptJoinPolicy.Route.Pattern: "stateless",
 	api.ReconnectClients.Route.Pattern: "stateless",
@@ -355,7 +357,7 @@ func TestAudit_CoversEveryManagementMethod(t *testing.T) {
 	f := &recorder{Fixture: storetest.New(t)}
 	f.next()
 	bob := nostrtest.PubKey("bob")
-	id := nostr.ID{1}
+	id := f.MustSend("carol", nostr.KindText, "").ID
 	rows := map[string]struct {
 		params []any
 		want   string

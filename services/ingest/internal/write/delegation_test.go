@@ -20,7 +20,7 @@ var inertColumns = map[string][]string{
 		"ingest.addresses", "ingest.tombstones", "ingest.address_tombstones", "ingest.vanished", "ingest.reactions",
 		"ingest.replies", "ingest.reply_counts", "ingest.commands", "ingest.attachments", "ingest.channel_files",
 		"ingest.names", "ingest.read_positions", "ingest.key_notices", "ingest.admissions", "ingest.huddles",
-		"ingest.erasures",
+		"ingest.erasures", "ingest.reported", "ingest.channels deleted_by", "media.repositories orphaned_by",
 		"ingest.community_deletions", "ingest.used_auth_events", "ingest.used_operator_auth_events",
 		"media.blobs", "media.uploads", "media.key_usage", "media.blocked", "media.packs",
 		"workflow.skips", "workflow.webhook_deliveries", "workflow.webhook_threads",
@@ -33,7 +33,8 @@ var inertColumns = map[string][]string{
 	"is a membership or a role, which a ban removes or stops and its end restores": {
 		"ingest.community_members pubkey", "ingest.channel_members pubkey added_by", "ingest.huddle_peers pubkey",
 		"ingest.group_members pubkey added_by", "ingest.group_grants pubkey", "ingest.group_syncs pubkeys",
-		"ingest.hosted_agents prompters", "media.repositories owner former_owners",
+		"ingest.hidden_members pubkey added_by", "ingest.hosted_agents prompters",
+		"media.repositories owner former_owners",
 	},
 	"is the person's identity, whose sign-in offboarding ends": {
 		"ingest.people pubkey escrowed_key refresh_token", "ingest.verified_emails email_hash pubkey",

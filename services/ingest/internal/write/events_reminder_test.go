@@ -136,6 +136,7 @@ func TestRemind_SkipsCanceledReminders(t *testing.T) {
 			f.MustAccept(f.Command(f.Community, "alice", nostr.KindDeletion, nostrtest.Tag("e", r.Event.ID.String()), after(r)))
 		}},
 		"removed by a moderator": {then: func(f *storetest.Fixture, r *policy.ValidatedEvent) {
+			f.MustSend("alice", nostr.KindReport, "", storetest.E(r))
 			f.Moderate(moderation.BanEvent(r.Event.ID))
 		}},
 		"author vanished": {then: func(f *storetest.Fixture, r *policy.ValidatedEvent) {

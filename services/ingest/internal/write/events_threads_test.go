@@ -371,6 +371,7 @@ func TestErase_RemovesCountsWithThread(t *testing.T) {
 	require.Equal(t, 4, f.Count(`SELECT count(*) FROM ingest.reply_counts`))
 	v := f.Submit(f.Command(f.Community, "owner", nostr.KindDeleteChannel, nostrtest.Channel("general")))
 	require.Equal(t, policy.Verdict{}, v)
+	f.EmptyTrash()
 	for {
 		n, err := f.Channels.SweepDeleted(t.Context(), clock.Assume(time.Now().Add(time.Minute)), 1)
 		require.NoError(t, err)

@@ -36,9 +36,9 @@ func TestAudit_CoversEveryMediaRoute(t *testing.T) {
 		{"PUT /media", blossom.Media, blob, "blob.uploaded"},
 		{"PUT /media/upload", blossom.Upload, blob, "blob.uploaded"},
 		{"PUT /mirror", blossom.Upload, `{"url":"` + origin.URL + `"}`, "blob.uploaded"},
-		{"DELETE /{blob}", blossom.Delete, "", "blob.deleted"},
 		{"PUT /api/media/blocked/{blob}", "", "", "blob.blocked"},
 		{"DELETE /api/media/blocked/{blob}", "", "", "blob.unblocked"},
+		{"DELETE /{blob}", blossom.Delete, "", "blob.deleted"},
 	} {
 		route := strings.ReplaceAll(tt.pattern, "{blob}", hashOf(blob).String())
 		resp := f.do(alice.request(route, tt.verb, hashOf(blob), strings.NewReader(tt.body)),

@@ -193,7 +193,7 @@ func TestPurge_CommunityLeavesNoRowsOrObjects(t *testing.T) {
 	for i := range 101 { // more than one batch
 		alice.put(strconv.Itoa(i)).is(200)
 	}
-	require.NoError(t, f.catalog.Block(t.Context(), alice.id(), hashOf("blocked")))
+	require.NoError(t, f.catalog.Block(t.Context(), alice.id(), hashOf("0")))
 	f.purge(commitlog.Purge{Community: 2})
 	require.Empty(t, f.collect())
 	for _, table := range []string{"communities", "blobs", "uploads", "key_usage", "blocked", "garbage"} {

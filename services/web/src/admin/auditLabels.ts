@@ -44,6 +44,8 @@ const actionLabels = new Map(
     "provider.removed": "Sign-in provider disconnected",
     "provider.saved": "Sign-in settings changed",
     "rate_limit.exceeded": "Too many requests",
+    "trash.erased": "Deleted content erased",
+    "trash.restored": "Deleted content restored",
     "user.erased": "User erased",
     "user.exported": "User's data exported by the operator",
     "user.vanished": "User erased their data",

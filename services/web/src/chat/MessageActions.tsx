@@ -51,7 +51,10 @@ const referenceTo = (message: Event) => [
 function confirmDelete(message: Event) {
   openForm({
     title: "Delete this message?",
-    body: "It will be removed for everyone. This cannot be undone.",
+    body:
+      message.pubkey === me()
+        ? "It will be removed for everyone. This cannot be undone."
+        : "It will be removed for everyone. The server's operator can restore it for 30 days, unless your own agent wrote it.",
     submit: "Delete",
     destructive: true,
     onSubmit: () => publish(message.pubkey === me() ? Kind.Deletion : Kind.DeleteEvent, referenceTo(message)),

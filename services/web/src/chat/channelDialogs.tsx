@@ -148,7 +148,8 @@ export function confirmDeleteChannel(channel: Channel) {
     title: `Delete #${channel.name}?`,
     body: (
       <>
-        Its messages and workflows will be deleted for everyone. This cannot be undone.
+        Its messages and workflows will be deleted for everyone. Only the server's operator can restore them,
+        and only for 30 days.
         <TextInput
           name="name"
           label="Type the channel's name to confirm"

@@ -20,7 +20,7 @@ type channelCommands struct {
 	Remove  channelRemoveCmd  `cmd:"" help:"Remove a member from a channel, effective immediately."`
 	Join    channelJoinCmd    `cmd:"" help:"Join an open channel, or a closed one with an invite code."`
 	Leave   channelLeaveCmd   `cmd:"" help:"Leave a channel."`
-	Delete  channelDeleteCmd  `cmd:"" help:"Delete a channel and all its messages."`
+	Delete  channelDeleteCmd  `cmd:"" help:"Delete a channel and all its messages. The operator can restore it for 30 days."`
 }
 
 type channelCreateCmd struct {

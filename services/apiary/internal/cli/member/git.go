@@ -28,7 +28,7 @@ type Git struct {
 	DefaultBranch defaultBranchCmd `cmd:"" help:"Set the branch that clones of one of your repositories check out."`
 	Move          moveCmd          `cmd:"" help:"Move one of your repositories to another channel."`
 	Adopt         adoptCmd         `cmd:"" help:"As an admin, take over a repository whose owner has left its channel or whose channel was deleted."`
-	Delete        gitDeleteCmd     `cmd:"" help:"Delete one of your repositories. Creating it again within 7 days restores its contents."`
+	Delete        gitDeleteCmd     `cmd:"" help:"Delete one of your repositories. Creating it again within 30 days restores its contents."`
 	Credential    credentialCmd    `cmd:"" help:"Act as a Git credential helper. The setup command installs it."`
 }
 
@@ -215,7 +215,7 @@ func (c *gitDeleteCmd) Run(ctx context.Context, env command.Env) error {
 		if _, err := relay.Publish(ctx, sdk.Delete(ev, relay.PubKey(), "")); err != nil {
 			return err
 		}
-		return env.Print(command.Fields{"name": c.Name}, "deleted %s; create it again within 7 days to restore it", c.Name)
+		return env.Print(command.Fields{"name": c.Name}, "deleted %s; create it again within 30 days to restore it", c.Name)
 	})
 }
 

@@ -28,7 +28,7 @@ type mediaCommands struct {
 	Delete  mediaDeleteCmd  `cmd:"" help:"Delete one of your uploads."`
 	Usage   mediaUsageCmd   `cmd:"" help:"Show the storage used by the community and its largest users (admins)."`
 	Block   mediaBlockCmd   `cmd:"" help:"Remove a file and prevent it from being uploaded again (admins)."`
-	Unblock mediaUnblockCmd `cmd:"" help:"Allow a blocked file to be uploaded again (admins)."`
+	Unblock mediaUnblockCmd `cmd:"" help:"Lift a block, which restores the file within 30 days (admins)."`
 }
 
 type uploadCmd struct {
