@@ -205,8 +205,7 @@ func TestRestore_BringsBackAPrivateChannelWithCompanySignIn(t *testing.T) {
 		func(line string) bool { return !strings.Contains(line, `"den"`) })
 	s.write("channel.jsonl", strings.Join(lines, "\n"))
 	const load = "import localhost channel.jsonl --source-key %s"
-	_, err = s.try(load, key)
-	require.Error(t, err, "the channel is still in the trash")
+	require.NotContains(t, s.run(load, key), `"rejected":0`, "the channel is still in the trash")
 
 	s.run("community trash erase localhost channel den")
 	s.await(`"rejected":0`, load, key)

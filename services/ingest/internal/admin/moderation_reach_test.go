@@ -136,6 +136,16 @@ func TestDeletedChannel_KeepsItsIDMessagesAndRepositories(t *testing.T) {
 	for _, h := range []string{"den", "hall"} {
 		adoption := f.Send("owner", nostr.KindGitRepository, "", site, nostrtest.Tag("buzz-channel", h),
 			nostrtest.Tag(gitrepo.AdoptTag))
-		require.Contains(t, adoption.Message, "channel was deleted")
+		require.Contains(t, adoption.Message, "only an admin")
 	}
+}
+
+func TestAdoption_NeedsAccessToTheChannel(t *testing.T) {
+	f := newDen(t)
+	site := []nostrtest.Option{nostrtest.Tag("d", "site"), nostrtest.Tag("buzz-channel", "den")}
+	f.MustSend("bob", nostr.KindGitRepository, "", site...)
+	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("bob")))
+	site = append(site, nostrtest.Tag(gitrepo.AdoptTag))
+	require.Contains(t, f.Send("owner", nostr.KindGitRepository, "", site...).Message, "only an admin")
+	f.MustSend("ann", nostr.KindGitRepository, "", site...)
 }

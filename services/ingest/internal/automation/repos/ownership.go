@@ -23,16 +23,16 @@ type accessRow struct {
 	Owner          bool
 	CommunityAdmin bool
 	OwnerActive    bool
-	ChannelDeleted bool
 }
 
-// sqlAccess uses primary keys only.
+// sqlAccess uses primary keys only. A community admin counts only if they can read the channel, or it was erased.
 var sqlAccess = stmt.Query3[tenant.ID, string, nostr.PubKey, accessRow](`
-SELECT coalesce(ch.h, '') AS channel, ch.deleted_at IS NOT NULL AS channel_deleted,
+SELECT coalesce(ch.h, '') AS channel,
     CASE WHEN ` + access.Guest("$1", "$3") + ` THEN '' ELSE ` + access.ChannelRole("$1", "r.channel_id", "$3") + ` END
         AS role,
     r.owner = $3 AS owner,
-    ` + access.Moderator("$1", "$3") + ` AS community_admin,
+    ` + access.Moderator("$1", "$3") + ` AND (ch.id IS NULL OR ` + access.SeesChannel("$1", "ch", "$3") + `)
+        AS community_admin,
     ` + access.ChannelRole("$1", "r.channel_id", "r.owner") + ` NOT IN ('', 'guest')
     AND NOT ` + access.Guest("$1", "r.owner") + `
     AND NOT ` + access.Barred("$1", "r.owner") + ` AS owner_active
@@ -55,7 +55,6 @@ var formerMember = policy.Restricted("you are no longer a member of the reposito
 // actorAccess is the actor's relationship to an existing repository.
 type actorAccess struct {
 	channel               string       // empty if the channel was erased
-	channelDeleted        bool         // and can still be restored
 	role                  gitrepo.Role // in that channel; empty for a guest of the community
 	owner, communityAdmin bool
 	ownerActive           bool // the owner is in the channel, and neither a guest nor banned
@@ -65,7 +64,6 @@ func readAccess(ctx context.Context, tx *txn.Tx, name string) (a actorAccess, er
 	var row accessRow
 	err = sqlAccess(tx.Community, name, tx.Actor).Scan(ctx, tx.Conn, &row)
 	a.channel = row.Channel
-	a.channelDeleted = row.ChannelDeleted
 	a.role = row.Role
 	a.owner = row.Owner
 	a.communityAdmin = row.CommunityAdmin
@@ -79,8 +77,6 @@ func (a actorAccess) hasRole(role gitrepo.Role) bool { return a.communityAdmin |
 // authorize checks an announcement that updates the repository.
 func (a actorAccess) authorize(next gitrepo.Announcement) policy.Verdict {
 	switch {
-	case a.channelDeleted && (a.owner || next.Adopt && a.communityAdmin):
-		return policy.Restricted("the repository's channel was deleted; ask the relay's operator to restore it")
 	case a.owner:
 		if !a.hasRole(gitrepo.Member) {
 			return formerMember
