@@ -5,5 +5,8 @@
 // Cluster.Kill and Cluster.Restart simulate crashes. Faults that need real processes, such as
 // SIGSTOP, are tested in tools/cluster and tools/chaos.
 //
+// Tests read other modules' files through symbolic links in testdata, which Go's test cache tracks.
+// With pkg/testkit/repo, an edit to any file in the repository would repeat them all.
+//
 // Methods that take a testing.TB fail that test on error and must be called from its goroutine.
 package e2e

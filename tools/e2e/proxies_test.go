@@ -26,7 +26,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/gittest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
@@ -98,7 +97,8 @@ func startProxies(t *testing.T, gateway, certificate string) string {
 	require.NoError(t, err)
 	outer, err := topology.ReserveAddress(t.Context())
 	require.NoError(t, err)
-	guide := repo.ReadFile(t, "services/docs/how-to/deploy.md")
+	guide, err := os.ReadFile("testdata/deploy-guide.txt")
+	require.NoError(t, err)
 	location := regexp.MustCompile(`(?s)location / \{.*?\}`).FindString(string(guide))
 	// Most nginx configurations have this header, which replaces HAProxy's value with "http".
 	location = strings.Replace(location, "127.0.0.1:3000;", gateway+"; proxy_set_header X-Forwarded-Proto $scheme;", 1)

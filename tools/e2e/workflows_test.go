@@ -3,6 +3,7 @@ package e2e_test
 import (
 	"encoding/json"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -16,7 +17,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -191,7 +191,8 @@ FROM job WHERE id = job.run`, run, d)
 }
 
 func testIncidentTriage(f *workflowFixture) {
-	source := repo.ReadFile(f, "services/workflow/examples/incident-triage.yaml")
+	source, err := os.ReadFile("testdata/incident-triage.yaml")
+	require.NoError(f, err)
 	require.Equal(f, map[string]string{"workflow_id": f.workflow}, f.accepted(f.save(f.owner, string(source))))
 	report := func(text string) {
 		f.mustPublish(f.member, nostr.KindChat, nostrtest.Content(text))

@@ -1,0 +1,1 @@
+../../../services/workflow/examples/incident-triage.yaml
