@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
@@ -33,6 +34,7 @@ import (
 type Cluster struct {
 	nats     *bustest.Server
 	database string
+	db       *pgxpool.Pool
 	memory   *rpc.Memory
 	keys     serviceauth.Keyring
 	logs     io.Writer
@@ -167,7 +169,7 @@ func newCluster(tb testing.TB, opts []Option) (*Cluster, options) {
 	c := &Cluster{
 		nats: nats, database: pgtest.URL(tb), memory: rpc.NewMemory(), dataDir: tb.TempDir(),
 		logs: tb.Output(), logLevel: slog.LevelWarn, tracers: tracenoop.NewTracerProvider(), config: o.config,
-		keys: keys, lifetime: jobtest.Control(context.WithoutCancel(tb.Context()), tb),
+		db: pgtest.New(tb), keys: keys, lifetime: jobtest.Control(context.WithoutCancel(tb.Context()), tb),
 	}
 	if o.debugLog != nil {
 		c.logs = o.debugLog
@@ -365,7 +367,10 @@ func (c *Cluster) log(name string) *slog.Logger {
 	return slog.New(handler).With(slog.String("node", name))
 }
 
-// DatabaseURL returns the URL of the cluster's database, with the privileges of its owner.
+// DB returns a pool of superuser connections to the cluster's database. All subtests share it.
+func (c *Cluster) DB() *pgxpool.Pool { return c.db }
+
+// DatabaseURL returns the URL that DB connects to, for a test that holds a transaction open.
 func (c *Cluster) DatabaseURL() string { return c.database }
 
 // DataDir returns the directory that the services share. It holds the object store.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -136,10 +135,7 @@ func changesNothingTwice(d *declaredCompany) {
 func (d *declaredCompany) state() (state string) {
 	d.Helper()
 	d.c.Settle(d, d.host)
-	conn, err := pgx.Connect(d.Context(), d.c.DatabaseURL())
-	require.NoError(d, err)
-	defer conn.Close(d.Context())
-	require.NoError(d, conn.QueryRow(d.Context(), `
+	require.NoError(d, d.c.DB().QueryRow(d.Context(), `
 		SELECT concat_ws(' ', c.acl_version, p.xmin, head.seq)
 		FROM ingest.community_hosts h
 		JOIN ingest.communities c ON c.id = h.community_id

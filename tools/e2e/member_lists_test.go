@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -25,11 +24,8 @@ func TestMemberLists_NameTheirReaderAtAnySize(t *testing.T) {
 	c := e2e.AllInOne(t)
 	url := c.Gateway(0)
 	c.CreateCommunity(t, host, "owner")
-	db, err := pgx.Connect(t.Context(), c.DatabaseURL())
-	require.NoError(t, err)
-	defer db.Close(t.Context())
 	exec := func(sql string, args ...any) {
-		_, err := db.Exec(t.Context(), sql, args...)
+		_, err := c.DB().Exec(t.Context(), sql, args...)
 		require.NoError(t, err)
 	}
 	owner := e2e.DialHost(t, url, host, "owner")
@@ -117,7 +113,7 @@ func TestMemberLists_NameTheirReaderAtAnySize(t *testing.T) {
 	everyone.Limit = new(0)
 	named, omitted := owner.Subscribe(everyone), last.Subscribe(everyone)
 	var first []byte
-	require.NoError(t, db.QueryRow(t.Context(), `SELECT sha256('1')`).Scan(&first))
+	require.NoError(t, c.DB().QueryRow(t.Context(), `SELECT sha256('1')`).Scan(&first))
 	command(nostr.KindPutUser, "everyone", "p", nostr.PubKey(first).String(), "admin")
 	require.True(t, isTruncated(named.Next()))
 	command(nostr.KindEditMetadata, "everyone", "topic", "next")

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -86,14 +85,11 @@ func (d *device) take() (texts []string) {
 // awaitSQL waits until a query returns true.
 func awaitSQL(t *testing.T, c *e2e.Cluster, query string, args ...any) {
 	t.Helper()
-	conn, err := pgx.Connect(t.Context(), c.DatabaseURL())
-	require.NoError(t, err)
-	defer conn.Close(t.Context())
 	defer jobtest.Await(t)()
 	deadline := time.Now().Add(2 * time.Minute)
 	for {
 		var ok bool
-		require.NoError(t, conn.QueryRow(t.Context(), query, args...).Scan(&ok))
+		require.NoError(t, c.DB().QueryRow(t.Context(), query, args...).Scan(&ok))
 		if ok {
 			return
 		}

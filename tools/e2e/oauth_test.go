@@ -11,7 +11,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/modelcontextprotocol/go-sdk/auth"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 	"github.com/modelcontextprotocol/go-sdk/oauthex"
@@ -207,10 +206,7 @@ func testOAuthTheft(t *testing.T, o *office) {
 	require.False(t, o.works(t, first.RefreshToken))
 	refused(redeem())
 
-	db, err := pgx.Connect(t.Context(), o.c.DatabaseURL())
-	require.NoError(t, err)
-	defer db.Close(t.Context())
-	_, err = db.Exec(t.Context(), `UPDATE ingest.credentials SET access_until = now() WHERE secret_hash = sha256($1)`,
+	_, err := o.c.DB().Exec(t.Context(), `UPDATE ingest.credentials SET access_until = now() WHERE secret_hash = sha256($1)`,
 		[]byte(first.AccessToken))
 	require.NoError(t, err)
 	require.False(t, o.works(t, first.AccessToken), "expired")
@@ -220,7 +216,7 @@ func testOAuthTheft(t *testing.T, o *office) {
 	require.True(t, o.works(t, second.AccessToken), "the public ID must not be enough to revoke a grant")
 	require.False(t, o.works(t, first.AccessToken), "a refresh revives no access token")
 	latest, _ := refresh(first.RefreshToken)
-	_, err = db.Exec(t.Context(), `UPDATE ingest.credentials
+	_, err = o.c.DB().Exec(t.Context(), `UPDATE ingest.credentials
 		SET earlier_secrets = (SELECT jsonb_object_agg(key, now()) FROM jsonb_each(earlier_secrets))
 		WHERE secret_hash = sha256($1)`, []byte(latest.AccessToken))
 	require.NoError(t, err)

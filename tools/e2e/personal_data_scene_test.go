@@ -246,11 +246,8 @@ func (o *leaverScene) findMarks() map[string][]string {
 			}
 		}
 	}
-	conn, err := pgx.Connect(o.Context(), o.c.DatabaseURL())
-	require.NoError(o, err)
-	defer conn.Close(o.Context())
 	for _, table := range schema.Tables() {
-		rows, err := conn.Query(o.Context(), `SELECT t::text FROM `+table.Name+` t`)
+		rows, err := o.c.DB().Query(o.Context(), `SELECT t::text FROM `+table.Name+` t`)
 		require.NoError(o, err)
 		texts, err := pgx.CollectRows(rows, pgx.RowTo[string])
 		require.NoError(o, err)

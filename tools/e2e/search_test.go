@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -54,11 +53,8 @@ func testSearchCurrentText(t *testing.T, c *e2e.Cluster) {
 	leaver.QueryUntil(func(found []*nostr.Event) bool { return len(found) == 1 }, nostr.Filter{Search: "from:me"})
 	leaver.MustPublish(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS"))
 	h.mustPublish(h.owner, nostr.KindDeletion, eTag(message))
-	db, err := pgx.Connect(t.Context(), c.DatabaseURL())
-	require.NoError(t, err)
-	defer db.Close(t.Context())
 	jobtest.Eventually(t, func() bool {
-		tag, err := db.Exec(t.Context(), `SELECT FROM search.documents WHERE (community_id, seq) NOT IN (
+		tag, err := c.DB().Exec(t.Context(), `SELECT FROM search.documents WHERE (community_id, seq) NOT IN (
 			SELECT community_id, seq FROM ingest.events WHERE id NOT IN ($1, $2))`, message.ID[:], profile.ID[:])
 		return err == nil && tag.RowsAffected() == 0
 	}, 30*time.Second, 50*time.Millisecond, "deleted text must leave the index")

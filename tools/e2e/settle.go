@@ -45,11 +45,8 @@ func (c *Cluster) Settle(tb testing.TB, host string) {
 
 func (c *Cluster) awaitConsumers(tb testing.TB, host string) {
 	tb.Helper()
-	conn, err := pgx.Connect(tb.Context(), c.database)
-	require.NoError(tb, err)
-	defer func() { require.NoError(tb, conn.Close(tb.Context())) }()
-	_, err = retry(tb, func() ([]string, error) {
-		rows, err := conn.Query(tb.Context(), pendingWork, host)
+	_, err := retry(tb, func() ([]string, error) {
+		rows, err := c.db.Query(tb.Context(), pendingWork, host)
 		require.NoError(tb, err)
 		pending, err := pgx.CollectRows(rows, pgx.RowTo[string])
 		require.NoError(tb, err)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -154,10 +153,7 @@ func (co *company) logOut(token string) int {
 // count runs a statement in which @community is the community's ID, and returns the number of rows.
 func (co *company) count(statement string) int64 {
 	co.Helper()
-	conn, err := pgx.Connect(co.Context(), co.c.DatabaseURL())
-	require.NoError(co, err)
-	defer conn.Close(co.Context())
-	tag, err := conn.Exec(co.Context(), strings.ReplaceAll(statement, "@community",
+	tag, err := co.c.DB().Exec(co.Context(), strings.ReplaceAll(statement, "@community",
 		`(SELECT community_id FROM ingest.community_hosts WHERE host = $1)`), co.host)
 	require.NoError(co, err)
 	return tag.RowsAffected()

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -128,10 +127,7 @@ func TestAPITokens(t *testing.T) {
 	require.NoError(t, errOf(api.RevokeToken.Call(t.Context(), admin, api.TokenRef{ID: reader.ID})))
 	require.Equal(t, http.StatusUnauthorized, query(host, bearer(reader)))
 
-	db, err := pgx.Connect(t.Context(), c.DatabaseURL())
-	require.NoError(t, err)
-	defer func() { require.NoError(t, db.Close(t.Context())) }()
-	_, err = db.Exec(t.Context(), `UPDATE ingest.credentials SET expires_at = now() WHERE secret_hash = sha256($1)`,
+	_, err = c.DB().Exec(t.Context(), `UPDATE ingest.credentials SET expires_at = now() WHERE secret_hash = sha256($1)`,
 		[]byte(limited.Secret))
 	require.NoError(t, err)
 	require.Equal(t, http.StatusUnauthorized, query(host, bearer(limited)), "expired")

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -100,10 +99,7 @@ func (h hosting) claim(agent api.Agent) runningTurn {
 // setCredential applies an SQL assignment to the turn's credential.
 func (r runningTurn) setCredential(assignment string) {
 	r.t.Helper()
-	conn, err := pgx.Connect(r.t.Context(), r.cluster.DatabaseURL())
-	require.NoError(r.t, err)
-	defer conn.Close(r.t.Context())
-	_, err = conn.Exec(r.t.Context(), `UPDATE ingest.credentials SET `+assignment+` WHERE id = $1`, r.ID)
+	_, err := r.cluster.DB().Exec(r.t.Context(), `UPDATE ingest.credentials SET `+assignment+` WHERE id = $1`, r.ID)
 	require.NoError(r.t, err)
 }
 

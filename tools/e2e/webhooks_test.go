@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -116,10 +115,7 @@ func (f *webhookFixture) requireMessages(n int) {
 
 func (f *webhookFixture) sql(statement string, args ...any) (rows int64) {
 	f.Helper()
-	conn, err := pgx.Connect(f.Context(), f.c.DatabaseURL())
-	require.NoError(f, err)
-	defer conn.Close(f.Context())
-	tag, err := conn.Exec(f.Context(), statement, args...)
+	tag, err := f.c.DB().Exec(f.Context(), statement, args...)
 	require.NoError(f, err)
 	return tag.RowsAffected()
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -172,11 +171,8 @@ func (f *workflowFixture) startGated(client *e2e.Client, approver string) (run, 
 // fastForward simulates the passing of time by moving a waiting run's deadlines and timer back.
 func (f *workflowFixture) fastForward(run string, d time.Duration) {
 	f.Helper()
-	db, err := pgx.Connect(f.Context(), f.c.DatabaseURL())
-	require.NoError(f, err)
-	defer db.Close(f.Context())
 	jobtest.Eventually(f, func() bool {
-		tag, err := db.Exec(f.Context(), `
+		tag, err := f.c.DB().Exec(f.Context(), `
 WITH job AS (
     UPDATE workflow.river_job SET scheduled_at = scheduled_at - $2::interval, state = 'available'
     WHERE args->>'run' = $1 AND state = 'scheduled' RETURNING (args->>'run')::uuid AS run
