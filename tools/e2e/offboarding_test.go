@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +19,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
-	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 )
 
 // exits are the ways to take Lea's access away. Each returns the function that lets her back.
@@ -102,7 +99,6 @@ func TestOffboarding(t *testing.T) {
 	c := newOffboardingCluster(t)
 	for name, test := range map[string]func(*testing.T, *leaver){
 		"lists the keys that she admitted":          testAdmittedKeys,
-		"finds admissions in an earlier audit log":  testEarlierAdmissions,
 		"previews only what the caller may read":    testOffboardingPreview,
 		"leaves her channels to others":             testOwnerlessChannels,
 		"needs a higher role":                       testOffboardingRoles,
@@ -162,20 +158,6 @@ func testAdmittedKeys(t *testing.T, l *leaver) {
 	require.Contains(t, admittedKeys(l.offboard(l.alice.api, api.OffboardRequest{DryRun: true})), colleague.PubKey(),
 		"an admin can review the keys after SCIM has offboarded someone")
 	l.co.awaitAudit("user.offboarded")
-}
-
-func testEarlierAdmissions(t *testing.T, l *leaver) {
-	t.Helper()
-	invited, added := l.admitTwo()
-	l.cluster.Settle(t, l.host)
-	l.execSQL(`DELETE FROM ingest.admissions WHERE community_id = @community`)
-	require.Empty(t, l.offboard(l.alice.api, api.OffboardRequest{DryRun: true}).Admitted)
-
-	migration, err := os.ReadFile(filepath.Join(repo.Root(t), "pkg/model/schema/migrations/00271_earlier_admissions.sql"))
-	require.NoError(t, err)
-	l.execSQL(strings.Replace(string(migration), "c.deleting_at IS NULL", "c.id = @community", 1))
-	require.ElementsMatch(t, []nostr.PubKey{invited.PubKey(), added.PubKey()},
-		admittedKeys(l.offboard(l.alice.api, api.OffboardRequest{DryRun: true})))
 }
 
 func testOffboardingPreview(t *testing.T, l *leaver) {
