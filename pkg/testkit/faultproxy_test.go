@@ -14,9 +14,10 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(pgtest.Reuse{M: m}) }
 
 // echo runs an echo server on listener until the test ends.
 func echo(t *testing.T, listener net.Listener) {

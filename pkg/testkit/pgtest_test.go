@@ -53,3 +53,35 @@ func TestEmpty_HasNoSchema(t *testing.T) {
 	require.Zero(t, version)
 	require.ErrorIs(t, migrate.CheckSchema(t.Context(), pool), migrate.ErrSchemaBehind)
 }
+
+// The test is not parallel, so that its subtests take turns with one spare database.
+func TestReuse_PassesOnOnlyWhatItCanReset(t *testing.T) {
+	const state = `
+WITH added AS (INSERT INTO ingest.communities (name) VALUES ('added') RETURNING id)
+SELECT concat_ws(' ', id, (SELECT count(*) FROM ingest.communities),
+    (SELECT array_agg(c ORDER BY name) FROM commitlog.consumers c)) FROM added`
+	pgtest.Fresh(t)
+	var want string
+	require.NoError(t, pgtest.New(t).QueryRow(t.Context(), state).Scan(&want))
+	use := func(statement string) (url string) {
+		t.Run(statement, func(t *testing.T) {
+			url = pgtest.URL(t)
+			pool := pgtest.New(t)
+			var got string
+			require.NoError(t, pool.QueryRow(t.Context(), state).Scan(&got))
+			require.Equal(t, want, got)
+			_, err := pool.Exec(t.Context(), statement)
+			require.NoError(t, err)
+		})
+		return url
+	}
+	for statement, reusable := range map[string]bool{
+		`UPDATE commitlog.consumers SET wants_audit = true`: true,
+		`ALTER TABLE ingest.events ADD CHECK (false)`:       false,
+		`REVOKE ALL ON ingest.events FROM apiary_ingest`:    false,
+		`ANALYZE ingest.communities`:                        false,
+	} {
+		used := use(statement)
+		require.Equal(t, reusable, use(`SELECT`) == used, statement)
+	}
+}

@@ -32,6 +32,8 @@ import (
 	"github.com/apiary-relay/apiary/services/audit/internal/store"
 )
 
+func TestMain(m *testing.M) { pgtest.Reuse{M: m}.Run() }
+
 var admin, member = nostr.PubKey{1}, nostr.PubKey{2}
 
 // fixture is a service with communities 1 and 2. It also stands in for search and the gateway.

@@ -44,7 +44,7 @@ import (
 func TestMain(m *testing.M) {
 	const nats = "github.com/nats-io/nats-server/v2/server"
 	// The NATS server leaks these goroutines if it shuts down while creating a stream.
-	goleak.VerifyTestMain(m,
+	goleak.VerifyTestMain(pgtest.Reuse{M: m},
 		goleak.IgnoreTopFunction(nats+".(*fileStore).flushStreamStateLoop"),
 		goleak.IgnoreTopFunction(nats+"/ats.Register.func1"))
 }

@@ -26,7 +26,7 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(pgtest.Reuse{M: m}) }
 
 // testNow is later than any created_at that nostrtest generates.
 const testNow = 1_800_000_000

@@ -1,9 +1,9 @@
 // Package pgtest gives each test a fresh, migrated database on the server in APIARY_TEST_POSTGRES.
 // "make test" starts a temporary server with tools/pgtmp.
 //
-// Each database is cloned from a template and dropped when the test ends. The template is named
-// after the hash of the schema. It is built under an advisory lock because test packages run in
-// separate processes.
+// Each database is cloned from a template, and is dropped when the test ends unless the package uses
+// [Reuse]. The template is named after the hash of the schema. It is built under an advisory lock
+// because test packages run in separate processes.
 package pgtest
 
 import (
@@ -45,8 +45,27 @@ const (
 	lockTemplate = 0x617069617279 // "apiary"
 )
 
-// databases maps each test to its database URL, so that all calls in a test share one database.
-var databases sync.Map // testing.TB -> string
+// databases maps each test to its database, so that all calls in a test share one.
+var databases sync.Map // testing.TB -> *database
+
+// database belongs to one test at a time.
+type database struct {
+	server    *url.URL
+	name, url string
+
+	mu    sync.Mutex
+	pools map[string][]*pgxpool.Pool // by role
+	taken map[string]int             // how many of a role's pools the test has
+
+	// The remaining fields are set only if the database can be reused.
+	conn        *pgx.Conn
+	resets      []string
+	fingerprint int64
+}
+
+func newDatabase(dbURL string) *database {
+	return &database{url: dbURL, pools: map[string][]*pgxpool.Pool{}, taken: map[string]int{}}
+}
 
 // New returns a pool of superuser connections to the test's database.
 func New(tb testing.TB) *pgxpool.Pool {
@@ -57,14 +76,21 @@ func New(tb testing.TB) *pgxpool.Pool {
 // NewAs is like New, but the connections use the given role, such as "apiary_search".
 func NewAs(tb testing.TB, role string) *pgxpool.Pool {
 	tb.Helper()
-	cfg := Config(tb)
-	cfg.Role = role
-	pool, err := postgres.NewPool(tb.Context(), cfg, postgres.PoolOptions{})
-	if err != nil {
-		tb.Fatalf("create pool: %v", err)
+	db := databaseOf(tb)
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	next := db.taken[role]
+	if next == len(db.pools[role]) {
+		cfg := Config(tb)
+		cfg.Role = role
+		pool, err := postgres.NewPool(tb.Context(), cfg, postgres.PoolOptions{})
+		if err != nil {
+			tb.Fatalf("create pool: %v", err)
+		}
+		db.pools[role] = append(db.pools[role], pool)
 	}
-	tb.Cleanup(pool.Close)
-	return pool
+	db.taken[role]++
+	return db.pools[role][next]
 }
 
 // Config returns a pool configuration for the test's database, with no role set.
@@ -80,47 +106,91 @@ func Config(tb testing.TB) postgres.Config {
 // URL returns the URL of the test's database, creating the database on first use.
 func URL(tb testing.TB) string {
 	tb.Helper()
-	return database(tb, template)
+	return databaseOf(tb).url
 }
 
 // Empty creates a separate database with no migrations applied and returns its URL. options are
 // clauses of CREATE DATABASE, such as "LOCALE 'C'".
 func Empty(tb testing.TB, options ...string) string {
 	tb.Helper()
-	return create(tb, func(context.Context, *pgx.Conn, *url.URL) (string, error) { return "template0", nil }, options...)
+	db := create(tb, func(context.Context, *pgx.Conn, *url.URL) (string, error) { return "template0", nil }, options...)
+	cleanUp(tb, db.drop)
+	return db.url
 }
 
-func database(tb testing.TB, source func(context.Context, *pgx.Conn, *url.URL) (string, error)) string {
+func databaseOf(tb testing.TB) *database {
 	tb.Helper()
-	if cached, ok := databases.Load(tb); ok {
-		return cached.(string)
+	db, found := databases.Load(tb)
+	switch {
+	case found:
+		return db.(*database)
+	case !reusing:
+		Fresh(tb)
+	default:
+		borrow(tb)
 	}
-	dbURL := create(tb, source)
-	databases.Store(tb, dbURL)
-	tb.Cleanup(func() { databases.Delete(tb) })
-	return dbURL
+	return databaseOf(tb)
 }
 
-// create clones the database named by source and drops the clone when the test ends.
+// assign makes db the test's database, and calls release when the test ends.
+func assign(tb testing.TB, db *database, release func(context.Context) error) {
+	tb.Helper()
+	cleanUp(tb, release)
+	if _, found := databases.LoadOrStore(tb, db); found {
+		tb.Fatal("the test already has a database; call Fresh or Isolate before the other functions")
+	}
+	tb.Cleanup(func() { databases.Delete(tb) })
+}
+
+func cleanUp(tb testing.TB, release func(context.Context) error) {
+	tb.Helper()
+	tb.Cleanup(func() {
+		if err := release(context.WithoutCancel(tb.Context())); err != nil {
+			tb.Errorf("drop a test database: %v", err)
+		}
+	})
+}
+
+// create clones the database named by source.
 func create(
 	tb testing.TB, source func(context.Context, *pgx.Conn, *url.URL) (string, error), options ...string,
-) string {
+) *database {
 	tb.Helper()
 	server := serverURL(tb)
 	name := "apiary_test_" + strings.ToLower(rand.Text()[:16])
-	admin(tb, server, func(ctx context.Context, conn *pgx.Conn) error {
+	err := admin(tb.Context(), server, func(ctx context.Context, conn *pgx.Conn) error {
 		from, err := source(ctx, conn, server)
 		if err != nil {
 			return err
 		}
 		return exec(ctx, conn, "CREATE DATABASE %s TEMPLATE %s STRATEGY FILE_COPY "+strings.Join(options, " "), name, from)
 	})
-	tb.Cleanup(func() {
-		admin(tb, server, func(ctx context.Context, conn *pgx.Conn) error {
-			return exec(ctx, conn, "DROP DATABASE IF EXISTS %s WITH (FORCE)", name)
-		})
+	if err != nil {
+		tb.Fatalf("prepare a test database: %v", err)
+	}
+	db := newDatabase(withDatabase(server, name))
+	db.server = server
+	db.name = name
+	return db
+}
+
+func (db *database) disconnect(ctx context.Context) error {
+	for _, pools := range db.pools {
+		for _, pool := range pools {
+			pool.Close()
+		}
+	}
+	if db.conn == nil {
+		return nil
+	}
+	return db.conn.Close(ctx)
+}
+
+func (db *database) drop(ctx context.Context) error {
+	_ = db.disconnect(ctx) // FORCE ends any remaining session
+	return admin(ctx, db.server, func(ctx context.Context, conn *pgx.Conn) error {
+		return exec(ctx, conn, "DROP DATABASE IF EXISTS %s WITH (FORCE)", db.name)
 	})
-	return withDatabase(server, name)
 }
 
 // template returns the name of the migrated template database, building it if necessary.
@@ -179,20 +249,16 @@ func compactCatalogs(ctx context.Context, dbURL string) error {
 	return nil
 }
 
-// admin runs fn on a connection to the server's default database. It ignores cancellation of the
-// test's context so that it also works during cleanup.
-func admin(tb testing.TB, server *url.URL, fn func(context.Context, *pgx.Conn) error) {
-	tb.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(tb.Context()), adminTimeout)
+// admin runs fn on a connection to the server's default database.
+func admin(ctx context.Context, server *url.URL, fn func(context.Context, *pgx.Conn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
 	conn, err := pgx.Connect(ctx, server.String())
 	if err != nil {
-		tb.Fatalf("connect to Postgres at $%s: %v", envURL, err)
+		return fmt.Errorf("connect to Postgres at $%s: %w", envURL, err)
 	}
 	defer conn.Close(ctx) //nolint:errcheck // close errors are irrelevant
-	if err := fn(ctx, conn); err != nil {
-		tb.Fatalf("prepare a test database: %v", err)
-	}
+	return fn(ctx, conn)
 }
 
 // exec runs statement after substituting names as quoted identifiers.

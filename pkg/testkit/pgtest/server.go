@@ -50,8 +50,8 @@ func Isolate(tb testing.TB) {
 	tb.Helper()
 	url := StartServer(tb, local.Config{})
 	require.NoError(tb, migrate.Up(tb.Context(), url))
-	databases.Store(tb, url)
-	tb.Cleanup(func() { databases.Delete(tb) })
+	db := newDatabase(url)
+	assign(tb, db, db.disconnect)
 }
 
 // LoseStandby makes the server of an isolated test require a synchronous standby that never

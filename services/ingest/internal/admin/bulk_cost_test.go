@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/personaldata"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -30,6 +31,7 @@ func newBotFixture(t *testing.T) botFixture {
 	if testing.Short() {
 		t.Skip("commits a history for each test; run make test-all")
 	}
+	pgtest.Fresh(t)
 	f := newRetentionFixture(t)
 	f.MustSend("owner", nostr.KindPutUser, "a", storetest.P("bot"))
 	var batch []*policy.ValidatedEvent

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/scim"
@@ -57,6 +58,7 @@ func TestMembership_CostFollowsTheChange(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a community of 10,000")
 	}
+	pgtest.Fresh(t)
 	f := storetest.New(t).WithKey()
 	ctx := t.Context()
 	// Autovacuum's reads would be counted, and so would the setup's if they were reported late.

@@ -35,6 +35,8 @@ import (
 	"github.com/apiary-relay/apiary/services/media/internal/spool"
 )
 
+func TestMain(m *testing.M) { pgtest.Reuse{M: m}.Run() }
+
 // The hosts of the two communities. Alice and Bob are members of the closed one.
 const (
 	openHost   = "open.test"

@@ -25,6 +25,8 @@ import (
 	"github.com/apiary-relay/apiary/services/workflow/internal/notify"
 )
 
+func TestMain(m *testing.M) { pgtest.Reuse{M: m}.Run() }
+
 const testRunLimit = 2
 
 var owner = nostrtest.PubKey("owner")
