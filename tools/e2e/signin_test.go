@@ -163,7 +163,7 @@ func (co *company) count(statement string) int64 {
 func (co *company) await(done func() bool) {
 	co.Helper()
 	defer jobtest.Await(co)()
-	for deadline, tick := time.Now().Add(time.Minute), time.Tick(250*time.Millisecond); !done(); <-tick {
+	for deadline, tick := time.Now().Add(time.Minute), time.Tick(50*time.Millisecond); !done(); <-tick {
 		require.True(co, time.Now().Before(deadline), "the condition was not met")
 	}
 }

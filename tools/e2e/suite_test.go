@@ -1,7 +1,10 @@
 package e2e_test
 
 import (
+	"flag"
+	"runtime"
 	"slices"
+	"strconv"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -9,7 +12,14 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
+// minParallel is the lowest default of -parallel. The tests often wait for the services' timers, so
+// one test per core would leave a small machine idle.
+const minParallel = 6
+
 func TestMain(m *testing.M) {
+	if err := flag.Set("test.parallel", strconv.Itoa(max(minParallel, runtime.GOMAXPROCS(0)))); err != nil {
+		panic(err)
+	}
 	goleak.VerifyTestMain(m)
 }
 
