@@ -370,7 +370,7 @@ func (c *Cluster) log(name string) *slog.Logger {
 // DB returns a pool of superuser connections to the cluster's database. All subtests share it.
 func (c *Cluster) DB() *pgxpool.Pool { return c.db }
 
-// DatabaseURL returns the URL that DB connects to, for a test that holds a transaction open.
+// DatabaseURL returns the URL that DB connects to, for a test that needs a session of its own.
 func (c *Cluster) DatabaseURL() string { return c.database }
 
 // DataDir returns the directory that the services share. It holds the object store.

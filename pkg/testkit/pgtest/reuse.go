@@ -107,7 +107,7 @@ SELECT sum(xmin::text::bigint)::bigint FROM (
     UNION ALL SELECT xmin FROM pg_proc
     UNION ALL SELECT xmin FROM pg_rewrite
     UNION ALL SELECT xmin FROM pg_sequence
-    UNION ALL SELECT xmin FROM pg_statistic
+    UNION ALL SELECT xmin FROM pg_statistic WHERE starelid >= 16384 -- autovacuum still analyzes the catalogs
     UNION ALL SELECT xmin FROM pg_trigger
     UNION ALL SELECT xmin FROM pg_type
     UNION ALL SELECT xmin FROM pg_database WHERE datname = current_database()
@@ -115,8 +115,8 @@ SELECT sum(xmin::text::bigint)::bigint FROM (
         WHERE d.datname = current_database()
 ) AS catalogs`
 
-// listResets returns a query for the statements that restore the present rows and sequences. They do
-// not use TRUNCATE, which would discard the plans.
+// listResets returns a query for the statements that restore the present rows and sequences. Sorting
+// puts each DELETE before its INSERT. TRUNCATE would discard the plans.
 const listResets = `
 SELECT string_agg(format($$
     SELECT 'DELETE FROM %1$s' UNION ALL
@@ -126,6 +126,13 @@ SELECT string_agg(format($$
         coalesce(last_value, start_value), last_value IS NOT NULL)
     FROM pg_sequences ORDER BY 1$$
 FROM pg_stat_user_tables`
+
+// Autovacuum would give the tables statistics, and so end the reuse every minute.
+const disableAutovacuum = `
+DO $$ DECLARE name text; BEGIN
+FOR name IN SELECT oid::regclass FROM pg_class JOIN pg_stat_user_tables ON relid = oid WHERE relkind = 'r' LOOP
+    EXECUTE 'ALTER TABLE ' || name || ' SET (autovacuum_enabled = off)';
+END LOOP; END $$`
 
 // A connection that the test has closed may still be running a statement.
 const endOtherSessions = `
@@ -143,6 +150,9 @@ func (db *database) record(ctx context.Context) error {
 		return err
 	}
 	db.conn = conn
+	if _, err := conn.Exec(ctx, disableAutovacuum); err != nil {
+		return err
+	}
 	var query string
 	if err := conn.QueryRow(ctx, listResets).Scan(&query); err != nil {
 		return err
