@@ -41,11 +41,11 @@ func Ownerless(community, ch string) string {
 // [Ownerless]. Its admins stand in. If none [MayManage] it, the members of a private channel do. Anyone could
 // join an open channel in order to take it, so that is left to the community's moderators.
 func StandsIn(community, ch, key string) string {
-	return `(CASE ` + ChannelRole(community, ch+".id", key) + ` WHEN 'admin' THEN true
-        WHEN 'member' THEN ` + ch + `.visibility = 'private'
+	role := ChannelRole(community, ch+".id", key)
+	return `((` + role + ` = 'admin' OR ` + ch + `.visibility = 'private' AND ` + role + ` = 'member'
             AND NOT EXISTS (SELECT ` + managersBefore(community, ch, `'\x02'`) + `
-                AND ` + MayManage(community, "acl_manager.pubkey") + ` OFFSET 0)
-        ELSE false END AND ` + Ownerless(community, ch) + ` AND ` + MayManage(community, key) + `)`
+                AND ` + MayManage(community, "acl_manager.pubkey") + ` OFFSET 0))
+        AND ` + Ownerless(community, ch) + ` AND ` + MayManage(community, key) + `)`
 }
 
 // managersBefore returns the FROM and WHERE clauses that read the members of ch up to an ingest.list_position.

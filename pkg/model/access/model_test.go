@@ -367,6 +367,8 @@ func (c *community) repositoryRole(user, name string) any {
 	switch {
 	case r.orphaned, role == "":
 		return nil
+	case role != "guest" && c.isGuest(user):
+		return "member"
 	case user == r.owner, user == c.ownerOf(r.owner):
 		return "owner"
 	}

@@ -14,8 +14,8 @@ import (
 const suspendedPeople = `
 INSERT INTO ingest.communities (name, access, forbid_vanishing, declared) VALUES ('closed', 'closed', false, '{}'),
     ('declared', 'closed', false, '{forbid_vanishing}'), ('open', 'open', false, '{}'), ('strict', 'open', true, '{}');
-INSERT INTO ingest.identity_providers (community_id, issuer, client_id, exempt_key, required)
-VALUES (1, 'https://id.example', 'apiary', sha256(''), true);
+INSERT INTO ingest.identity_providers (community_id, issuer, client_id, client_secret, exempt_key, required)
+VALUES (1, 'https://id.example', 'apiary', '', sha256(''), true);
 INSERT INTO ingest.channels (community_id, h, visibility, created_by)
 VALUES (1, 'team', 'private', sha256('')), (1, 'narrowed', 'private', sha256('')), (1, 'left', 'open', sha256(''));
 INSERT INTO ingest.groups (community_id, handle, name, source, claim, created_at)

@@ -130,13 +130,12 @@ INSERT INTO ingest.group_members (community_id, handle, pubkey) SELECT community
 
 func TestGroups_AddABannedMemberOnlyAfterTheBan(t *testing.T) {
 	f := newGroupFixture(t)
-	f.create("late")
-	f.add("late", "bob")
-	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("bob")))
-	f.link("late")
+	f.add(design, "ann")
+	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("ann")))
+	f.link(design)
 	const sql = `SELECT count(*) FROM ingest.channel_members WHERE pubkey = $1`
-	require.Zero(t, f.Count(sql, storetest.Key("bob")))
-	f.Moderate(moderation.UnbanPubKey(nostrtest.PubKey("bob")))
+	require.Zero(t, f.Count(sql, storetest.Key("ann")))
+	f.Moderate(moderation.UnbanPubKey(nostrtest.PubKey("ann")))
 	f.SettleGroups()
-	require.Equal(t, 1, f.Count(sql, storetest.Key("bob")))
+	require.Equal(t, 1, f.Count(sql, storetest.Key("ann")))
 }
