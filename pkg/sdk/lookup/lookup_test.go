@@ -11,6 +11,7 @@ import (
 func TestInviteLink_GivesRelayAndCode(t *testing.T) {
 	for link, want := range map[string]string{
 		"https://team.example/invite/v2.a-B_1":       "wss://team.example",
+		"https://a.b/invite/v2.a-B_1?r=x.y&c=other":  "wss://a.b",
 		"http://localhost:3000/#/invite/v2.a-B_1":    "ws://localhost:3000",
 		"https://example.com/chat/#/invite/v2.a-B_1": "wss://example.com/chat",
 		"https://example.com/chat/invite/v2.a-B_1/":  "wss://example.com/chat",

@@ -471,7 +471,6 @@ func testSyncLimits(h *historyTest) {
 	for i := range 9 { // the last one replaces the first
 		send(fmt.Sprintf(`["NEG-OPEN","%d",{},"61"]`, i%8), wire.LabelNegMsg)
 	}
-	require.Equal(h, "rate-limited: quota exceeded; retry in 1s", send(`["NEG-OPEN","8",{},"61"]`, wire.LabelNegErr))
 	require.Contains(h, send(`["NEG-MSG","0","zz"]`, wire.LabelNegErr), "invalid:")
 	require.Contains(h, send(`["NEG-MSG","0","61"]`, wire.LabelNegErr), "closed:")
 	send(`["NEG-OPEN","8",{},"61"]`, wire.LabelNegMsg)

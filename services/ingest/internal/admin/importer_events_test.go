@@ -99,6 +99,22 @@ func TestImportEvents_IsIdempotentInAnyOrder(t *testing.T) {
 	require.Equal(t, []*nostr.Event{root, reply}, f.ChannelEvents("hall", nostr.KindChat))
 }
 
+func TestImportEvents_PutsACommentWithItsArticle(t *testing.T) {
+	t.Parallel()
+	f := newImportFixture(t)
+	f.mustApply(f.hall()...)
+	article := nostrtest.Event(t, "ben", nostrtest.Kind(nostr.KindArticle), nostrtest.Channel("hall"))
+	comment := nostrtest.Event(t, "eve", nostrtest.Kind(nostr.KindComment),
+		nostrtest.Tag("A", "30023:"+article.PubKey.String()+":"))
+	require.Equal(t, []string{"DEFERRED", "STORED"}, f.importEvents(comment, article))
+	require.Equal(t, []string{"STORED"}, f.importEvents(comment))
+	require.Equal(t, []*nostr.Event{comment}, f.ChannelEvents("hall", nostr.KindComment))
+
+	require.Contains(t, f.exportEvents(), comment)
+	f.Exec(`UPDATE ingest.events SET channel_id = NULL, audience = '{}' WHERE id = $1`, comment.ID[:])
+	require.NotContains(t, f.exportEvents(), comment, "another relay would publish it")
+}
+
 func TestImportEvents_NeverRestoresWhatWasDeletedHere(t *testing.T) {
 	t.Parallel()
 	f := newImportFixture(t)

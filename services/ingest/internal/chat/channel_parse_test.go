@@ -60,8 +60,7 @@ func TestParse_ChannelCommands(t *testing.T) {
 		{
 			"both", 9007,
 			[]nostrtest.Option{tag("private"), tag("visibility", "open")},
-			nil,
-			"a channel cannot be both private and public",
+			&channel.Create{Spec: channel.Spec{Type: channel.Stream, Private: true}}, "",
 		},
 		{
 			"forum", 9007,

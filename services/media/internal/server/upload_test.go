@@ -180,6 +180,19 @@ func TestPreflight_ChecksSizeAndType(t *testing.T) {
 	head("10", "text/plain; charset=utf-8").fails(415, "text/plain")
 }
 
+func TestPreflight_NeedsNoHashInTheToken(t *testing.T) {
+	f := newFixture(t)
+	f.user(openHost, "alice").put("secret").is(200)
+	send := func(name, route, data string) response {
+		return f.do(f.user(openHost, name).request(route, blossom.Upload, blossom.Hash{}, nil),
+			"X-SHA-256", hashOf(data).String(), "X-Content-Length", "1")
+	}
+	send("bob", "HEAD /upload", "secret").is(200)
+	send("bob", "HEAD /upload", "missing").is(200)
+	send("", "HEAD /upload", "missing").is(401)
+	send("bob", "PUT /upload", "").is(401)
+}
+
 func TestPreflight_DoesNotRevealOtherUsersFiles(t *testing.T) {
 	f := newFixture(t, func(f *fixture) { f.catalog.CommunityQuota = 1 << 20 })
 	f.user(openHost, "alice").put("secret").is(200)
