@@ -165,9 +165,10 @@ func matches(f *nostr.Filter, e *nostr.Event) bool {
 }
 
 // hasImplicitChannel reports whether the relay can match e by channel although it has no h tag.
-// Reactions and deletions belong to their target's channel, and channel state to the channel that
+// A reaction, for example, belongs to its target's channel, and channel state to the channel that
 // it describes.
 func hasImplicitChannel(e *nostr.Event) bool {
 	return e.Tags.Count("h") == 0 &&
-		(e.Kind == nostr.KindReaction || e.Kind == nostr.KindDeletion || kind.Of(e.Kind).Scope == kind.State)
+		(kind.Inherits(e.Kind) && slices.ContainsFunc(e.Tags, kind.IsSubjectTag) || kind.IsAnswer(e.Kind) ||
+			kind.Of(e.Kind).Scope == kind.State)
 }

@@ -91,8 +91,9 @@ var (
 
 	// InAudience is true if the reader is in event e's audience. Its Go form is kind.AudienceOf, and
 	// e.audience holds kind.NamedReaders. A gift wrap is also hidden from a recipient who later asked
-	// to vanish.
+	// to vanish. Only its author reads an [Orphan].
 	InAudience = `(e.kind <> ALL (` + kindsWhere(func(r kind.Readers) bool { return r != kind.Public }) + `)
+            AND (NOT ` + Orphan("e") + ` OR e.pubkey = ANY (` + readerKeys + `))
         OR (e.kind = ANY (` + kindsWhere(includesAuthor) + `) AND e.pubkey = ANY (` + readerKeys + `))
         OR (e.kind = ANY (` + kindsWith(kind.Moderators) + `) AND (SELECT is_moderator FROM reader))
         OR (e.kind = ANY (` + kindsWith(kind.Shared) + `) AND e.audience IS NULL)
@@ -106,6 +107,12 @@ var (
 	VisibleEvent = `(` + ReaderAdmitted + ` AND ` + ReadableEvent + ` AND ` + InGuestScope + ` AND ` + NotVanished +
 		` AND ` + InAudience + `)`
 )
+
+// Orphan is true if e, the alias of a row of ingest.events, is a comment or repost from release 0.6.0 whose
+// subject was gone at the upgrade (ADR 220).
+func Orphan(e string) string {
+	return `(` + e + `.audience IS NOT NULL AND ` + e + `.kind = ANY (` + kindArray(kind.Answers()) + `))`
+}
 
 // includesAuthor reports whether r restricts an event, and always lets its author read it. The linter
 // stops here at a new rule, to which InAudience gives no readers until it has a clause for that rule.

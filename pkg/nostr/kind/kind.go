@@ -30,7 +30,7 @@ const (
 type Scope uint8
 
 const (
-	// Optional events belong to the channel in their h tag, if they have one.
+	// Optional events belong to the channel in their h tag, if they have one. Otherwise, see Inherits.
 	Optional Scope = iota
 	// Global events never belong to a channel. Any h tag is ignored.
 	Global
@@ -182,6 +182,27 @@ func Messages() []nostr.Kind {
 
 // IsMessage reports whether k is among Messages.
 func IsMessage(k nostr.Kind) bool { return slices.Contains(Messages(), k) }
+
+// Inherits reports whether an event of kind k that has no h tag belongs to the channel of the events that it
+// names. Replaceable and addressable kinds do not, because a list does not answer its entries.
+func Inherits(k nostr.Kind) bool {
+	r := Of(k)
+	return r.Scope == Target || r.Scope == Optional && r.Class == Regular && r.Sender == AnyWriter && r.Readers == Public
+}
+
+// IsSubjectTag reports whether t can name an event from which its own event inherits a channel.
+func IsSubjectTag(t nostr.Tag) bool {
+	return slices.Contains([]string{"E", "e", "A", "a", "I", "i", "q"}, t.Key())
+}
+
+// Answers returns the kinds that only comment on another event or repeat it. The relay must find that event to
+// know who may read them (ADR 220).
+func Answers() []nostr.Kind {
+	return []nostr.Kind{nostr.KindRepost, nostr.KindGenericRepost, nostr.KindComment}
+}
+
+// IsAnswer reports whether k is among Answers.
+func IsAnswer(k nostr.Kind) bool { return slices.Contains(Answers(), k) }
 
 // IsState reports whether ev describes the channel in its d tag. A thread summary does not, although
 // it shares its kind with the pin list.

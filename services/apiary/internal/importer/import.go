@@ -29,7 +29,7 @@ const (
 // importFlags are shared by import and sync.
 type importFlags struct {
 	SourceKey    []string `help:"Public key of the source relay. Channels are rebuilt only from state that it signed." env:"-" placeholder:"PUBKEY"`
-	PublicSource bool     `help:"Declare that the source had no private content. Keeps reactions and deletions whose target is missing." env:"-"`
+	PublicSource bool     `help:"Declare that the source had no private content. Keeps replies, reactions and deletions whose target is missing." env:"-"`
 	Members      bool     `help:"Add the source's community members, bans and timeouts. Its owners become admins." env:"-"`
 	IgnoreBans   bool     `help:"Import even if the source's bans and timeouts would be lost." env:"-"`
 	WidenAccess  bool     `help:"Copy events even if the destination community may have more readers than the source." env:"-"`

@@ -192,6 +192,12 @@ func (s *ImportServer) store(ctx context.Context, community tenant.ID, jobs []*v
 			}
 		}
 	}
+	// schedule knows only IDs, and a subject can also be an address.
+	for _, j := range jobs {
+		if !final && j.Verdict.LacksTarget() {
+			j.Verdict = deferred
+		}
+	}
 	for _, batch := range split(removals) {
 		if err := s.commitRemovals(ctx, community, batch); err != nil {
 			return err

@@ -20,7 +20,7 @@ func targets(ve *policy.ValidatedEvent) (ids []nostr.ID) {
 	case ve.Deletion != nil:
 		return ve.Deletion.IDs
 	case ve.Event.Kind != nostr.KindDeleteEvent:
-		return ve.Targets()
+		return ve.Prerequisites()
 	}
 	for t := range ve.Event.Tags.All("e") {
 		if id, err := nostr.ParseID(t.Value()); err == nil {

@@ -31,6 +31,7 @@ func Queue(b *pgx.Batch, st *policy.State, validated []*policy.ValidatedEvent, c
 	q.queueVanishedRecipients(b, st)
 	q.queueAddresses(b, st)
 	q.queueTargets(b, st)
+	q.queueSubjects(b, st)
 	q.queueAttachments(b, st)
 }
 
@@ -56,7 +57,7 @@ func Plain(ve *policy.ValidatedEvent) bool {
 	_, addressed := ve.Addressed()
 	return !addressed && ve.Command == nil && ve.Deletion == nil && ve.Vanish == nil && ve.Import == nil &&
 		ve.Reaction == nil && ve.Reply == nil && ve.Reference == nil && ve.AgentLink == nil && ve.DueAt == 0 &&
-		len(ve.Attachments) == 0 && len(ve.Files) == 0 && !ve.Event.Kind.IsGiftWrap() &&
+		len(ve.Attachments) == 0 && len(ve.Files) == 0 && len(ve.Subjects) == 0 && !ve.Event.Kind.IsGiftWrap() &&
 		ve.Event.Kind != nostr.KindReport && ve.Event.Tags.Count(nostr.RevisionTag) == 0
 }
 

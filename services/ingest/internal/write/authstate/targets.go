@@ -11,6 +11,12 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
 
+// channelColumns selects a channelRow for channel c and user q.writer.
+var channelColumns = `coalesce(c.h, '') AS h, coalesce(c.id, 0) AS channel_id, coalesce(c.acl_version, 0) AS acl_version,
+    coalesce(c.visibility = 'private', false) AS private, coalesce(c.restricted, false) AS restricted,
+    c.archived_at IS NOT NULL AS archived, coalesce(c.previous_required, false) AS previous_required,
+    ` + access.InChannel("q.community_id", "c.id", "q.writer") + ` AS member`
+
 type readTargetsArgs struct {
 	Communities []tenant.ID
 	IDs         [][]byte
@@ -30,10 +36,7 @@ type readTargetsArgs struct {
 // the event's parent.
 var sqlReadTargets = stmt.Query[readTargetsArgs, targetRow](`
 SELECT q.n, e.orphaned, e.kind, e.pubkey, coalesce(e.expires_at, 0) AS expires_at,
-    coalesce(c.h, '') AS h, coalesce(c.id, 0) AS channel_id, coalesce(c.acl_version, 0) AS acl_version,
-    coalesce(c.visibility = 'private', false) AS private, coalesce(c.restricted, false) AS restricted,
-    c.archived_at IS NOT NULL AS archived, coalesce(c.previous_required, false) AS previous_required,
-    `+access.InChannel("q.community_id", "c.id", "q.writer")+` AS member,
+    `+channelColumns+`,
     r.root_id, coalesce(r.depth, 0) AS depth,
     coalesce(ingest.index_key(q.community_id, 'e', q.root) = ANY (e.tag_keys), false) AS root_named,
     `+access.Owns("q.community_id", "q.by", "e.pubkey")+` AS owns_author,
@@ -102,19 +105,15 @@ func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {
 	})
 }
 
-// targetRow is a row of sqlReadTargets. H is empty if the target has no channel.
+// targetRow is a row of sqlReadTargets.
 type targetRow struct {
 	policy.Relation
+	channelRow
 	N         int
 	Orphaned  bool
 	Kind      nostr.Kind
 	PubKey    []byte
 	ExpiresAt int64
-
-	H                                                       string
-	ChannelID                                               int64
-	ACLVersion                                              uint64
-	Private, Restricted, Archived, PreviousRequired, Member bool
 
 	RootID    []byte
 	Depth     int
@@ -139,7 +138,22 @@ func (r *targetRow) apply(ve *policy.ValidatedEvent, id nostr.ID, st *policy.Sta
 	if r.RootNamed {
 		st.RootNamed[ve.Key()] = true
 	}
-	if r.H == "" || !ve.InheritsChannel() {
+	if ve.InheritsChannel() {
+		r.inherit(ve, st)
+	}
+}
+
+// channelRow describes the channel of a target or a subject. H is empty if it has none.
+type channelRow struct {
+	H                                                       string
+	ChannelID                                               int64
+	ACLVersion                                              uint64
+	Private, Restricted, Archived, PreviousRequired, Member bool
+}
+
+// inherit adds what Authorize needs to store ve in the channel.
+func (r *channelRow) inherit(ve *policy.ValidatedEvent, st *policy.State) {
+	if r.H == "" {
 		return
 	}
 	key := policy.ChannelKey{Community: ve.Community, H: r.H}

@@ -133,7 +133,7 @@ func topics(ve *policy.ValidatedEvent) []policy.ChannelKey {
 
 // targets returns the events that must be stored before the event can be authorized.
 func targets(ve *policy.ValidatedEvent) []policy.EventKey {
-	ids := ve.Targets()
+	ids := ve.Prerequisites()
 	keys := make([]policy.EventKey, len(ids))
 	for i, id := range ids {
 		keys[i] = policy.EventKey{Community: ve.Community, ID: id}
@@ -153,6 +153,11 @@ func author(ve *policy.ValidatedEvent) policy.Client {
 func (p *picker) conflicts(ve *policy.ValidatedEvent) bool {
 	if slices.ContainsFunc(targets(ve), func(k policy.EventKey) bool { return p.ids[k] }) {
 		return true
+	}
+	for _, s := range ve.Subjects {
+		if p.addresses[address{policy.Client{Community: ve.Community, Key: s.Address.Author}, s.Address.Coordinate}] {
+			return true
+		}
 	}
 	if p.ids[ve.Key()] || p.deleters[author(ve)] || (ve.Deletion != nil && p.authors[author(ve)]) {
 		return true

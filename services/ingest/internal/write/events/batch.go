@@ -281,7 +281,7 @@ func (t *transaction) authorize(ctx context.Context, conn *pgx.Conn) error {
 			e.verdict = policy.Overloaded
 			continue
 		}
-		if len(e.Targets()) > 0 {
+		if len(e.Targets()) > 0 || e.InheritsChannel() {
 			e.ValidatedEvent = policy.ResolveTargets(e.ValidatedEvent, &t.state)
 		}
 		e.verdict = policy.Authorize(e.ValidatedEvent, &t.state)

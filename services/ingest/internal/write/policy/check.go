@@ -62,6 +62,7 @@ func Check(s Submission, ev *nostr.Event, lim Limits, now time.Time) (*Validated
 			return nil, v
 		}
 	}
+	ve.parseSubjects()
 	return ve, Verdict{}
 }
 

@@ -22,7 +22,7 @@ type Import struct {
 	// AnyChannel overrides Channels.
 	AnyChannel bool
 	// PublicSource states that the source had no private channels. Only then is it safe to store a
-	// reaction or deletion that has neither an h tag nor a target to inherit a channel from.
+	// comment, reaction or deletion that has neither an h tag nor a target to inherit a channel from.
 	PublicSource bool
 	// Complete states that the source's bans and workflows are imported too. A ban then does not
 	// reject its target's history, and a workflow's definition is stored.
@@ -36,6 +36,9 @@ var (
 	channelNotImported = Restricted("the channel was not imported from this source; see --source-key and --merge")
 	orphanedReaction   = Restricted("the reaction's target is missing and may have been private")
 )
+
+// LacksTarget reports whether v rejects an imported event only because what it refers to is not stored yet.
+func (v Verdict) LacksTarget() bool { return v == noSubject || v == orphanedReaction }
 
 // importChecks replaces checks for an imported event.
 var importChecks = []func(*ValidatedEvent, Limits, time.Time) Verdict{(*ValidatedEvent).checkImport}

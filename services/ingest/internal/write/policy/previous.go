@@ -42,10 +42,10 @@ func (ve *ValidatedEvent) References() (refs []Reference, ok bool) {
 }
 
 // IsChannelContent reports whether the event is stored channel content, to which the previous tag
-// requirement applies.
+// requirement applies. An event that inherits its channel already refers to an event there.
 func (ve *ValidatedEvent) IsChannelContent() bool {
 	rules := kind.Of(ve.Event.Kind)
-	return ve.Channel != "" && ve.Command == nil && !ve.IsEphemeral() &&
+	return ve.Channel != "" && ve.Command == nil && !ve.IsEphemeral() && len(ve.Subjects) == 0 &&
 		(rules.Scope == kind.Channel || rules.Scope == kind.Optional)
 }
 

@@ -47,14 +47,31 @@ func (ve *ValidatedEvent) Targets() []nostr.ID {
 	return nil
 }
 
-// InheritsChannel reports whether the event is stored in its target's channel.
-func (ve *ValidatedEvent) InheritsChannel() bool { return ve.Reaction != nil && ve.Channel == "" }
+// Prerequisites returns the IDs of the targets and subjects, which must be stored before the event.
+func (ve *ValidatedEvent) Prerequisites() []nostr.ID {
+	ids := ve.Targets()
+	for _, s := range ve.Subjects {
+		if !s.ID.IsZero() {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
+}
+
+// InheritsChannel reports whether the event is stored in the channel of its target or subjects.
+func (ve *ValidatedEvent) InheritsChannel() bool {
+	return ve.Reaction != nil && ve.Channel == "" || len(ve.Subjects) > 0
+}
 
 // ResolveTargets returns a copy of ve with its thread position, inherited channel or expiration
 // filled in. A reaction without an h tag whose target is missing or hidden becomes a plain global
 // event, so the two cases are indistinguishable.
 func ResolveTargets(ve *ValidatedEvent, st *State) *ValidatedEvent {
 	resolved := *ve
+	if len(ve.Subjects) > 0 {
+		resolved.Channel, _ = ve.subjectChannel(st)
+		return &resolved
+	}
 	if ve.Reply != nil {
 		reply, _ := ve.threadPosition(st)
 		resolved.Reply = &reply
@@ -100,5 +117,6 @@ func authorizeTargets(ve *ValidatedEvent, st *State) Verdict {
 	case ve.Reference != nil:
 		return ve.authorizeReference(st)
 	}
-	return Verdict{}
+	_, v := ve.subjectChannel(st)
+	return v
 }

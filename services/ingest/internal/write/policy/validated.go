@@ -88,6 +88,8 @@ type ValidatedEvent struct {
 	Reply *Reply
 	// Reference is the target of an edit, vote, pin, bookmark, message reminder or job update.
 	Reference *nostr.ID
+	// Subjects holds the events from which an event without an h tag inherits its channel.
+	Subjects []Subject
 	// AgentLink is set for observer frames and turn metrics.
 	AgentLink *AgentLink
 	// Attachments holds the imeta tags of a channel message or edit.

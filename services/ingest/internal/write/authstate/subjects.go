@@ -1,0 +1,61 @@
+package authstate
+
+import (
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+)
+
+type subjectsArgs struct {
+	Communities               []tenant.ID
+	Kinds                     []int32
+	IDs, PubKeys, Ds, Writers [][]byte
+}
+
+type subjectRow struct {
+	channelRow
+	N int
+}
+
+// sqlSubjects finds events by address, or else by ID. It omits those with restricted readers.
+var sqlSubjects = stmt.Query[subjectsArgs, subjectRow](`
+SELECT q.n, ` + channelColumns + `
+FROM unnest(@communities::bigint[], @ids::bytea[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[],
+    @writers::bytea[]) WITH ORDINALITY AS q (community_id, id, kind, pubkey, d, writer, n)
+LEFT JOIN ingest.addresses_by_key(q.community_id, q.kind, q.pubkey, q.d) AS a ON true
+CROSS JOIN ingest.events_by_id(q.community_id, coalesce(a.id, q.id)) AS e
+LEFT JOIN ingest.channels_by_id(q.community_id, e.channel_id) AS c ON true
+WHERE e.audience IS NULL AND (e.channel_id IS NULL OR c.id IS NOT NULL)
+    AND ` + access.Live("q.community_id", "e", access.DatabaseTime))
+
+// queueSubjects loads the channels of the events' subjects.
+func (q *query) queueSubjects(b *pgx.Batch, st *policy.State) {
+	var validated []*policy.ValidatedEvent
+	var keys []policy.SubjectKey
+	var args subjectsArgs
+	for _, ve := range q.all {
+		for _, s := range ve.Subjects {
+			validated = append(validated, ve)
+			keys = append(keys, policy.SubjectKey{Community: ve.Community, Subject: s})
+			args.Communities = append(args.Communities, ve.Community)
+			args.IDs = append(args.IDs, bytesOf(s.ID))
+			args.Kinds = append(args.Kinds, int32(s.Address.Kind))
+			args.PubKeys = append(args.PubKeys, bytesOf(s.Address.Author))
+			args.Ds = append(args.Ds, postgres.TagKey(s.Address.D))
+			args.Writers = append(args.Writers, ve.Event.PubKey[:])
+		}
+	}
+	if len(keys) == 0 {
+		return
+	}
+	st.Subjects = map[policy.SubjectKey]string{}
+	sqlSubjects(args).QueueEach(b, func(row subjectRow) error {
+		st.Subjects[keys[row.N-1]] = row.H
+		row.inherit(validated[row.N-1], st)
+		return nil
+	})
+}

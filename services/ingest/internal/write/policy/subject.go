@@ -1,0 +1,114 @@
+package policy
+
+import (
+	"encoding/json"
+	"regexp"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+)
+
+// Subject is an event that another event answers, quotes or reposts. An event without an h tag is stored in the
+// channel of its subjects (ADR 220). A reference that the relay cannot parse has neither an ID nor an address.
+type Subject struct {
+	ID      nostr.ID
+	Address Address
+	// quoted is true if the event only cites the subject.
+	quoted bool
+	// version is true for an ID that accompanies an address (NIP-22). That version may have been replaced.
+	version bool
+}
+
+// SubjectKey identifies a subject in a community.
+type SubjectKey struct {
+	Community tenant.ID
+	Subject
+}
+
+var (
+	// noSubject rejects an event whose subject is missing or hidden, and so may be private.
+	noSubject = Invalid("the event that this one refers to was not found").WithCode(errcode.TargetEventNotFound)
+
+	severalChannels = Invalid("the event refers to events in several channels; add an h tag")
+
+	// encodedEvent matches the NIP-19 forms of a reference, which tags must not use.
+	encodedEvent = regexp.MustCompile(`^(nostr:)?(note|nevent|naddr)1`)
+)
+
+// parseSubjects sets ve.Subjects, unless the event has a channel or its kind has its own rule for its target.
+func (ve *ValidatedEvent) parseSubjects() {
+	ev := ve.Event
+	if ve.Channel != "" || !kind.Inherits(ev.Kind) || ve.Deletion != nil || ve.Reaction != nil || ve.Reference != nil {
+		return
+	}
+	hasAddress := map[string]bool{"E": ev.Tags.Count("A") > 0, "e": ev.Tags.Count("a") > 0}
+	add := func(name, value string) {
+		s := Subject{quoted: name == "q", version: hasAddress[name]}
+		if id, err := nostr.ParseID(strings.ToLower(value)); err == nil {
+			s.ID = id
+		} else if at, author, ok := ParseAddress(value); ok {
+			s.Address = Address{author, at}
+		} else if strings.EqualFold(name, "i") && !encodedEvent.MatchString(value) {
+			return // such as a web page (NIP-73)
+		}
+		ve.Subjects = append(ve.Subjects, s)
+	}
+	for _, tag := range ev.Tags {
+		if kind.IsSubjectTag(tag) {
+			add(tag.Key(), tag.Value())
+		}
+	}
+	if ev.Kind == nostr.KindRepost || ev.Kind == nostr.KindGenericRepost {
+		var embedded struct{ ID string }
+		if json.Unmarshal([]byte(ev.Content), &embedded) == nil && embedded.ID != "" {
+			add("e", embedded.ID)
+		}
+	}
+}
+
+// subjectChannel returns the channel of the subjects that the author can read, or "" if they have none.
+func (ve *ValidatedEvent) subjectChannel(st *State) (string, Verdict) {
+	channel := ""
+	missing := false
+	for _, s := range ve.Subjects {
+		h, stored := st.Subjects[SubjectKey{ve.Community, s}]
+		switch {
+		case !stored || !ve.authorReads(h, st):
+			missing = missing || ve.requires(s, st)
+		case channel == "":
+			channel = h
+		case h != "" && h != channel:
+			return channel, severalChannels
+		}
+	}
+	// A private thread can go on after one of its comments was deleted.
+	if missing && !st.Channels[ChannelKey{ve.Community, channel}].Private {
+		return channel, noSubject
+	}
+	return channel, Verdict{}
+}
+
+// authorReads reports whether the author can read channel h, or the events outside channels if h is empty. It
+// ignores who sent the event. Otherwise, a public community would publish a comment that precedes its login.
+func (ve *ValidatedEvent) authorReads(h string, st *State) bool {
+	key := ChannelKey{ve.Community, h}
+	channel := access.Channel{
+		Private: st.Channels[key].Private, Member: st.ChannelMembers[ChannelMemberKey{key, ve.Actor()}],
+	}
+	return ve.Import != nil || st.user(ve.Community, ve.Actor()).Sees(channel)
+}
+
+// requires reports whether the event must be rejected if s is not found.
+func (ve *ValidatedEvent) requires(s Subject, st *State) bool {
+	switch {
+	case s.version, ve.Import == nil && st.Communities[ve.Community].Public:
+		return false
+	case ve.Import != nil && !ve.Import.Complete: // an export does not say which channel an event has inherited
+		return !ve.Import.PublicSource
+	}
+	return kind.IsAnswer(ve.Event.Kind) && !s.quoted
+}
