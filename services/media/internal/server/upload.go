@@ -62,17 +62,20 @@ func (s *server) authorizeUpload(r *http.Request, rt route, size int64) (*upload
 		return nil, err
 	}
 	u := &upload{client: c, route: rt, fallback: r.URL.Query().Get("fallback") == "original"}
+	// BUD-11 requires an x tag, but Flotilla probes without one. If refused, it sends the file to a public server.
+	unbound := c.token != nil && c.token.Tags.Count("x") == 0
+	isProbe := unbound && r.Method == http.MethodHead
 	switch header := r.Header.Get("X-SHA-256"); {
 	case header != "":
 		if u.hash, err = blossom.ParseHash(header); err != nil {
 			return nil, fault.New(fault.Invalid, "X-SHA-256: "+err.Error())
 		}
-		if !c.covers(u.hash) {
+		if !isProbe && !c.covers(u.hash) {
 			return nil, errWrongBlob
 		}
 	case rt == buzzRoute:
 		return nil, fault.New(fault.AuthRequired, "missing X-SHA-256 header")
-	case c.token != nil && c.token.Tags.Count("x") == 0:
+	case unbound && !isProbe:
 		return nil, errWrongBlob
 	}
 	if size > s.cfg.MaxBlobSize {
