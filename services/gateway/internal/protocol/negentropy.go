@@ -2,7 +2,6 @@ package protocol
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -14,8 +13,10 @@ import (
 )
 
 const (
-	// maxReconciliations is the number of open NIP-77 subscriptions per connection.
-	maxReconciliations = 8
+	// maxSyncBytes limits the frames that a connection's open NIP-77 subscriptions retain, and separately those
+	// of its pending rounds. A frame counts as at least minSyncBytes, which allows 1,024 of each.
+	maxSyncBytes = 4 << 20
+	minSyncBytes = 4 << 10
 	// negMessageBytes keeps a hex-encoded response below 512 KiB.
 	negMessageBytes = 250_000
 	// negCacheItems limits the IDs that all connections cache, at 40 bytes each.
@@ -28,15 +29,16 @@ const (
 type reconciliation struct {
 	id     string
 	filter nostr.Filter
+	size   int // counted in Socket.syncBytes
 
 	// Guarded by Socket.mu.
-	busy   bool // a response is pending
-	set    negentropy.Set
-	expiry *time.Timer // nil unless set is cached
+	pending int // counted in Socket.roundBytes; 0 unless a response is pending
+	set     negentropy.Set
+	expiry  *time.Timer // nil unless set is cached
 }
 
-// handleNegentropy serves NEG-OPEN and NEG-MSG.
-func (s *Socket) handleNegentropy(f *wire.Frame, now time.Time) {
+// handleNegentropy serves NEG-OPEN and NEG-MSG. size is that of the frame, in bytes.
+func (s *Socket) handleNegentropy(f *wire.Frame, size int, now time.Time) {
 	if err := s.checkRequestRate(now); err != nil {
 		s.recordRateLimit(err)
 		s.rejectNegentropy(f.SubID, fault.Frame(err))
@@ -47,7 +49,7 @@ func (s *Socket) handleNegentropy(f *wire.Frame, now time.Time) {
 		s.rejectNegentropy(f.SubID, fault.Frame(s.unauthorizedError()))
 		return
 	}
-	r, rejection := s.beginRound(f)
+	r, rejection := s.beginRound(f, max(size, minSyncBytes))
 	if r == nil {
 		s.rejectNegentropy(f.SubID, rejection)
 		return
@@ -61,9 +63,9 @@ func (s *Socket) handleNegentropy(f *wire.Frame, now time.Time) {
 	})
 }
 
-// beginRound opens or looks up f's subscription and marks it busy. On failure it returns the text
+// beginRound opens or looks up f's subscription and starts a round. On failure it returns the text
 // for NEG-ERR.
-func (s *Socket) beginRound(f *wire.Frame) (*reconciliation, string) {
+func (s *Socket) beginRound(f *wire.Frame, size int) (*reconciliation, string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f.Label == wire.LabelNegOpen {
@@ -71,22 +73,23 @@ func (s *Socket) beginRound(f *wire.Frame) (*reconciliation, string) {
 		if s.reconciliations == nil {
 			s.reconciliations = map[string]*reconciliation{}
 		}
-		s.reconciliations[f.SubID] = &reconciliation{id: f.SubID, filter: f.Filters[0]}
+		s.reconciliations[f.SubID] = &reconciliation{id: f.SubID, filter: f.Filters[0], size: size}
+		s.syncBytes += size
 	}
 	r := s.reconciliations[f.SubID]
 	switch {
 	case r == nil, s.closing:
 		return nil, "closed: unknown subscription"
-	case r.busy:
+	case r.pending > 0:
 		return nil, fault.FrameText(fault.Invalid, "wait for the response to the previous message")
 	// Rounds are counted separately, because they outlive a subscription that the client closes.
-	case len(s.reconciliations) > maxReconciliations, s.pendingRounds == maxReconciliations:
-		err := fault.New(fault.RateLimited, fmt.Sprintf("too many concurrent syncs (maximum %d)", maxReconciliations))
+	case s.syncBytes > maxSyncBytes, s.roundBytes+max(size, r.size) > maxSyncBytes:
+		err := fault.New(fault.RateLimited, "too many concurrent syncs")
 		s.recordRateLimit(err)
 		return nil, fault.Frame(err)
 	}
-	r.busy = true
-	s.pendingRounds++
+	r.pending = max(size, r.size)
+	s.roundBytes += r.pending
 	return r, ""
 }
 
@@ -119,8 +122,8 @@ func (s *Socket) reconcile(ctx context.Context, r *reconciliation, p *commonv1.P
 func (s *Socket) endRound(r *reconciliation, response []byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r.busy = false
-	s.pendingRounds--
+	s.roundBytes -= r.pending
+	r.pending = 0
 	switch {
 	case s.reconciliations[r.id] != r:
 	case err != nil:
@@ -165,6 +168,7 @@ func (s *Socket) closeReconciliation(id string) {
 func (s *Socket) closeReconciliationLocked(id string) {
 	if r := s.reconciliations[id]; r != nil {
 		s.evictSetLocked(r)
+		s.syncBytes -= r.size
 		delete(s.reconciliations, id)
 	}
 }

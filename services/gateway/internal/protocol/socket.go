@@ -54,7 +54,8 @@ type Socket struct {
 	subs            map[string]*subscription
 	lagged          []*subscription            // awaiting CLOSED until the send queue has capacity
 	reconciliations map[string]*reconciliation // allocated on first use
-	pendingRounds   int
+	syncBytes       int                        // see maxSyncBytes
+	roundBytes      int
 	pendingCounts   int
 	closing         bool // the connection has closed or its access was revoked
 }
@@ -198,7 +199,7 @@ func (s *Socket) OnMessage(text bool, msg []byte) {
 	case wire.LabelClose:
 		s.unsubscribe(f.SubID)
 	case wire.LabelNegOpen, wire.LabelNegMsg:
-		s.handleNegentropy(&f, start)
+		s.handleNegentropy(&f, len(msg), start)
 	case wire.LabelNegClose:
 		s.closeReconciliation(f.SubID)
 	case wire.LabelAuth:
