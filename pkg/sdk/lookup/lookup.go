@@ -283,9 +283,9 @@ func Event(ctx context.Context, c *sdk.Client, prefix string) (nostr.ID, error) 
 	return Only("event", prefix, matches)
 }
 
-var inviteLink = regexp.MustCompile(`^http(s?://[^?#]+?)(?:/#)?/invite/([^/?#]+)/?$`)
+var inviteLink = regexp.MustCompile(`^http(s?://[^?#]+?)(?:/#)?/invite/([^/?#]+)/?(?:\?.*)?$`)
 
-// InviteLink returns the relay's WebSocket URL and the code in an invite link.
+// InviteLink returns the relay's WebSocket URL and the code in an invite link. It ignores a query.
 func InviteLink(link string) (relay, code string, ok bool) {
 	parts := inviteLink.FindStringSubmatch(link)
 	if parts == nil {

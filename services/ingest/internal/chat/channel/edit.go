@@ -1,6 +1,7 @@
 package channel
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -81,6 +82,8 @@ type Edit struct {
 	TTL                                          *int32
 	// joinRole is true if the event says that those who join become members, as they always do.
 	joinRole bool
+	// publicCopy is true if the event repeats the whole metadata without the private flag.
+	publicCopy bool
 }
 
 var editHandler = command.Handler[*Edit]{
@@ -114,6 +117,12 @@ func parseEdit(ve *policy.ValidatedEvent) (*Edit, policy.Verdict) {
 	if !edit.needsManager() && edit.Topic == nil && edit.Purpose == nil {
 		return nil, policy.Invalid("an edit must have at least one of name, about, picture, banner, archived, topic, " +
 			"purpose, visibility, ttl")
+	}
+	// Only a copy of kind 39000 has a d tag. In NIP-29, a flag that it omits is off.
+	if tags := ve.Event.Tags; tags.Count("d") > 0 && tags.Count("private")+tags.Count("visibility") == 0 {
+		edit.publicCopy = true
+		edit.Restricted = cmp.Or(edit.Restricted, new(false))
+		edit.Closed = cmp.Or(edit.Closed, new(false))
 	}
 	return edit, policy.Verdict{}
 }
@@ -179,7 +188,8 @@ func parseFields(tags nostr.Tags) (*Edit, policy.Verdict) {
 	return edit, policy.Verdict{}
 }
 
-// parseVisibility accepts both Buzz's visibility tag and NIP-29's private and public flags.
+// parseVisibility accepts both Buzz's visibility tag and NIP-29's private and public flags. Private wins,
+// because an app that does not know the public tag copies it from the channel's metadata.
 func (e *Edit) parseVisibility(tags nostr.Tags) policy.Verdict {
 	visibility, ok := tags.First("visibility")
 	private := tags.Count("private") > 0
@@ -190,9 +200,6 @@ func (e *Edit) parseVisibility(tags nostr.Tags) policy.Verdict {
 	case ok:
 		private = private || visibility == visibilityPrivate
 		public = public || visibility == visibilityOpen
-	}
-	if private && public {
-		return policy.Invalid("a channel cannot be both private and public")
 	}
 	if private || public {
 		e.Private = &private
@@ -263,7 +270,7 @@ func (e *Edit) parseFlags(tags nostr.Tags) policy.Verdict {
 		if !ok {
 			continue
 		}
-		on := text == "true"
+		on := text == "true" || text == "" && f.tag == "previous_required" // as in the channel's metadata
 		if !on && text != "false" {
 			return policy.Invalid(f.tag + " must be true or false")
 		}
@@ -315,6 +322,8 @@ func (e *Edit) Authorize(ch *Channel) policy.Verdict {
 		return notAuthorized
 	case ch.Type == Direct && isFalse(e.Private):
 		return policy.Invalid("a DM cannot be made public")
+	case ch.Private && e.publicCopy: // the copy may be from before the channel became private
+		return policy.Invalid("the channel is private; keep the private flag, or send the tag visibility=open")
 	case ch.actor.Role == access.RoleGuest && e.letsOthersIn(ch):
 		return policy.NotForGuests
 	}

@@ -16,6 +16,7 @@ import (
 var (
 	Welcome            = policy.Verdict{Reason: fault.Accepted, Message: "info: welcome to this relay"}
 	AlreadyMember      = policy.Verdict{Reason: fault.Duplicate, Message: "you are already a member of this relay"}
+	noInviteNeeded     = policy.Verdict{Reason: fault.Duplicate, Message: "you already have access to this relay"}
 	InviteInvalid      = policy.Restricted("that is an invalid invite code")
 	InviteExpired      = policy.Restricted("that invite code is expired")
 	InviteUsedUp       = policy.Restricted("that invite code has been used up")
@@ -37,6 +38,9 @@ func (s *Store) joinHandler() command.Handler[*Join] {
 		Parse: parseJoin,
 		Execute: func(ctx context.Context, tx *txn.Tx, j *Join) (policy.Verdict, error) {
 			_, err := s.claim(ctx, tx, j.Code, j.Receipt)
+			if j.Code == "" && errors.Is(err, ErrInviteInvalid) && !tx.CommunityState().Closed {
+				return noInviteNeeded, nil // a membership would survive the closing of the community
+			}
 			return joinVerdict(err)
 		},
 		Replay: replayJoin,
