@@ -30,6 +30,7 @@ func (s *Service) buildHandler(deps Deps) (http.Handler, error) {
 	s.escrow.Handle(m)
 	s.agents.Handle(m)
 	s.groups.Handle(m)
+	s.channels.HandleInvites(m)
 	s.oidc.Handle(m)
 	s.retention.Handle(m)
 	s.keyTransfers.Handle(m)

@@ -43,7 +43,7 @@ func TestInvite_AdmitsToPrivateChannel(t *testing.T) {
 func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 	admin := nostrtest.Tag("role", "admin")
 	for name, end := range map[string]func(h *channelFixture){
-		"removed": func(h *channelFixture) { h.mustSend("alice", nostr.KindRemoveUser, storetest.P("bob")) },
+		"left": func(h *channelFixture) { h.mustSend("bob", nostr.KindLeaveRequest) },
 		"demoted": func(h *channelFixture) {
 			h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"), nostrtest.Tag("role", "member"))
 		},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -36,6 +37,33 @@ func TestInvite_EndsWhenSomeoneIsRemoved(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestInvite_IsListedAndRevokedByManagers(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	code := nostrtest.Tag("code", "open sesame")
+	f.MustSend("ann", nostr.KindCreateChannel, "secret", nostrtest.Tag("name", "Secret"), nostrtest.Tag("private"))
+	f.MustSend("ann", nostr.KindCreateInvite, "secret", code)
+	f.MustSend("bob", nostr.KindJoinRequest, "secret", code)
+	query := api.ChannelInviteQuery{Channel: "secret"}
+	list, err := api.ListChannelInvites.Call(t.Context(), f.As("ann"), query)
+	require.NoError(t, err)
+	require.Len(t, list.Invites, 1)
+	revoke := func(name, h string) error {
+		_, err := api.RevokeChannelInvite.Call(t.Context(), f.As(name),
+			api.ChannelInviteRef{Channel: h, ID: list.Invites[0].ID})
+		return err
+	}
+	for name, want := range map[string]string{"bob": "owners and admins", "owner": "channel not found"} {
+		_, err := api.ListChannelInvites.Call(t.Context(), f.As(name), query)
+		require.ErrorContains(t, err, want)
+		require.ErrorContains(t, revoke(name, "secret"), want)
+	}
+	require.ErrorContains(t, revoke("owner", "other"), "channel not found")
+	f.CreateChannel("other")
+	require.ErrorContains(t, revoke("owner", "other"), "invite not found")
+	require.NoError(t, revoke("ann", "secret"))
+	require.Equal(t, channel.JoinDenied, f.Send("carol", nostr.KindJoinRequest, "secret", code))
 }
 
 func TestJoin_NeedsNoCodeInAnOpenCommunity(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
-// As returns a user's client for the HTTP operations on groups and agents in the default community.
+// As returns a user's client for the HTTP operations on channels, groups and agents in the default community.
 func (f *Fixture) As(name string) api.Client { return f.client(f.Caller(name)) }
 
 // Bearer is like As for the holder of a credential. It returns credential.ErrEnded if the secret is
@@ -34,6 +34,7 @@ func (f *Fixture) client(caller httpapi.Caller) api.Client {
 		Service: api.Ingest, Log: slog.New(slog.NewTextHandler(f.T.Output(), nil)),
 		Classify: func(err error) error { return txn.RPCError(err, "serve the request") },
 	})
+	f.Channels.HandleInvites(m)
 	f.Groups.Handle(m)
 	f.Agents.Handle(m)
 	return apitest.Client(apitest.Partial(m), caller)

@@ -52,7 +52,7 @@ type Client struct {
 	Token     tokenCmd         `cmd:"" help:"Manage API tokens and sessions."`
 	Invite    inviteCmd        `cmd:"" help:"Create an invite link for the community."`
 	Join      joinCmd          `cmd:"" help:"Join the community with an invite link or code."`
-	Invites   invitesCommands  `cmd:"" help:"List and revoke the community's invites."`
+	Invites   invitesCommands  `cmd:"" help:"List and revoke the invites of the community or a channel."`
 	Leave     leaveCmd         `cmd:"" help:"Leave the community."`
 	Role      roleCmd          `cmd:"" help:"Change a member's role in the community."`
 	Identity  identityCommands `cmd:"" help:"Replace lost keys, and assign imported authors to members."`

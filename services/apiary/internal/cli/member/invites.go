@@ -17,10 +17,15 @@ type invitesCommands struct {
 
 type invitesListCmd struct {
 	command.RequestFlags `embed:""`
+
+	Channel command.Channel `help:"List this channel's invite codes instead." env:"-" placeholder:"CHANNEL"`
 }
 
 func (c *invitesListCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list invites", func(ctx context.Context, relay *sdk.Client) error {
+		if c.Channel.Text != "" {
+			return c.listForChannel(ctx, env, relay)
+		}
 		list, err := api.ListInvites.Call(ctx, relay, api.Empty{})
 		if err != nil {
 			return err
@@ -36,15 +41,32 @@ func (c *invitesListCmd) Run(ctx context.Context, env command.Env) error {
 	})
 }
 
+func (c *invitesListCmd) listForChannel(ctx context.Context, env command.Env, relay *sdk.Client) error {
+	list, err := api.ListChannelInvites.Call(ctx, relay, api.ChannelInviteQuery{Channel: c.Channel.ID})
+	if err != nil {
+		return err
+	}
+	return command.List(env, list.Invites, []any{"ID", "EXPIRES", "CREATED BY"}, func(i api.ChannelInvite) []any {
+		return []any{i.ID, tokenTime(i.ExpiresAt), i.CreatedBy}
+	})
+}
+
 type invitesRevokeCmd struct {
 	command.RequestFlags `embed:""`
 
-	ID string `arg:"" help:"Invite ID, as shown by client invites list."`
+	ID      string          `arg:"" help:"Invite ID, as shown by client invites list."`
+	Channel command.Channel `help:"The channel, if the invite is for one." env:"-" placeholder:"CHANNEL"`
 }
 
 func (c *invitesRevokeCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "revoke invite", func(ctx context.Context, relay *sdk.Client) error {
-		if _, err := api.RevokeInvite.Call(ctx, relay, api.InviteRef{ID: c.ID}); err != nil {
+		var err error
+		if c.Channel.Text != "" {
+			_, err = api.RevokeChannelInvite.Call(ctx, relay, api.ChannelInviteRef{Channel: c.Channel.ID, ID: c.ID})
+		} else {
+			_, err = api.RevokeInvite.Call(ctx, relay, api.InviteRef{ID: c.ID})
+		}
+		if err != nil {
 			return err
 		}
 		return env.Print(command.Fields{"id": c.ID}, "Revoked invite %s.", c.ID)

@@ -24,6 +24,7 @@ import (
 //
 //   - An agent leaves with the owner who brought it, and never outranks that owner.
 //   - Only managers have invites, so that none becomes valid again after a later promotion.
+//   - Removing someone else ends the channel's invites, because that person may know their codes.
 //   - A change raises the channel's ACL version, and makes its member list due if the list shows it.
 
 // position orders member m in a list. See ingest.list_position.
@@ -91,18 +92,28 @@ CROSS JOIN ingest.channel_members_by_key($1, q.channel_id, a.pubkey) AS m
 WHERE m.added_by = q.owner
 ORDER BY q.n, a.pubkey`, stmt.Uses("agents_owner"))
 
-var sqlDeleteMembers = stmt.Query3[tenant.ID, []int64, [][]byte, changedRow](`
+type deleteMembersArgs struct {
+	Community tenant.ID
+	Channels  []int64
+	Keys      [][]byte
+	Actor     nostr.PubKey
+}
+
+var sqlDeleteMembers = stmt.Query[deleteMembersArgs, changedRow](`
 WITH deleted AS (
     DELETE FROM ingest.channel_members m WHERE m.ctid = ANY (ARRAY(
         SELECT (SELECT o.ctid FROM ingest.channel_members o
-            WHERE o.community_id = $1 AND o.channel_id = q.channel_id AND o.pubkey = q.pubkey)
-        FROM unnest($2::bigint[], $3::bytea[]) AS q (channel_id, pubkey)))
+            WHERE o.community_id = @community AND o.channel_id = q.channel_id AND o.pubkey = q.pubkey)
+        FROM unnest(@channels::bigint[], @keys::bytea[]) AS q (channel_id, pubkey)))
     RETURNING m.channel_id, m.pubkey, m.role, `+position+` AS position
 ), invites AS (
     DELETE FROM ingest.channel_invites WHERE ctid = ANY (ARRAY(
-        SELECT unnest(ARRAY(SELECT ctid FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = q.id))
+        SELECT unnest(ARRAY(SELECT ctid FROM ingest.channel_invites WHERE community_id = @community
+            AND channel_id = q.id))
         FROM (SELECT DISTINCT channel_id FROM deleted) AS q (id)))
-        AND (channel_id, created_by) IN (SELECT channel_id, pubkey FROM deleted)
+        AND ((channel_id, created_by) IN (SELECT channel_id, pubkey FROM deleted) OR channel_id IN (
+            SELECT d.channel_id FROM deleted d
+            WHERE d.pubkey <> @actor AND NOT `+access.Owns("@community", "@actor", "d.pubkey")+`))
 )
 SELECT * FROM deleted ORDER BY channel_id, pubkey`, stmt.Uses("channel_invites_pkey"))
 
@@ -332,7 +343,9 @@ func deleteMembers(ctx context.Context, tx *txn.Tx, seats []seat) ([]changedMemb
 		return nil, err
 	}
 	channels, keys := seatColumns(slices.Concat(seats, agents))
-	return collectChanges(ctx, tx, sqlDeleteMembers(tx.Community, channels, keys))
+	return collectChanges(ctx, tx, sqlDeleteMembers(deleteMembersArgs{
+		Community: tx.Community, Channels: channels, Keys: keys, Actor: tx.Actor,
+	}))
 }
 
 func collectChanges(ctx context.Context, tx *txn.Tx, rows *stmt.Rows[changedRow]) ([]changedMember, error) {
