@@ -252,3 +252,17 @@ func TestCheckAccess_ReportsExpiry(t *testing.T) {
 	})
 	require.Equal(t, fault.Overloaded, fault.ReasonOf(err), "a future min_time must time out")
 }
+
+func TestCount_IncludesAnOrphanOnlyForItsAuthor(t *testing.T) {
+	s, db := newService(t, testConfig())
+	c := serve(t, s)
+	community := db.Community(t, "open")
+	db.Insert(t, community, nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindComment)))
+	db.Exec(t, `UPDATE ingest.events SET audience = '{}' WHERE community_id = $1`, community)
+	comments := nostr.Filter{Kinds: []nostr.Kind{nostr.KindComment}}
+	for name, want := range map[string]uint64{"alice": 1, "bob": 0} {
+		resp, err := c.Count(t.Context(), countFor(community, principal(nostrtest.PubKey(name)), comments))
+		require.NoError(t, err)
+		require.Equal(t, want, resp.GetCount(), name)
+	}
+}

@@ -57,6 +57,8 @@ type scene struct {
 	owner *e2e.Client // owns the community and the channel at host
 	// note is outside any channel. message attaches file, and reply answers it.
 	note, message, reply *nostr.Event
+	// comment answers message, and has no h tag.
+	comment *nostr.Event
 	// cursor is from before the channel's first message. Anyone can present it.
 	cursor string
 	file   blossom.Descriptor
@@ -154,6 +156,7 @@ func (s *scene) fill() {
 	require.NoError(s, json.Unmarshal([]byte(response), &s.file))
 	s.note = s.command(s.owner, nostr.KindText)
 	s.message = s.say(nostrtest.Tag(s.file.Imeta()...))
+	s.comment = s.command(s.owner, nostr.KindComment, s.commentRoot(), nostrtest.Content(commentWord))
 	s.reply = s.say(replyTo(s.message))
 	s.command(s.owner, nostr.KindUpdatePinList, s.inChannel(), eTag(s.message))
 

@@ -92,8 +92,8 @@ type event struct {
 	kind            nostr.Kind
 	author, channel string
 	// to holds the names in the p tags.
-	to     []string
-	shared bool
+	to             []string
+	shared, orphan bool
 	// age is the number of seconds before now.
 	age, expires int64
 }
@@ -120,6 +120,8 @@ var events = map[string]event{
 	"expiring":           {kind: nostr.KindText, author: "member", expires: future},
 	"before vanishing":   {kind: nostr.KindText, author: "vanished", age: 1},
 	"after vanishing":    {kind: nostr.KindText, author: "vanished"},
+	"comment":            {kind: nostr.KindComment, author: "member"},
+	"orphan":             {kind: nostr.KindComment, author: "member", orphan: true},
 	"older note":         {kind: nostr.KindText, author: "member", age: 1},
 	"direct message":     {kind: nostr.KindDirectMessage, author: "admin", to: []string{"guest", "banned admin"}},
 	"message to ghost":   {kind: nostr.KindDirectMessage, author: "admin", to: []string{"vanished"}, age: 1},
@@ -213,7 +215,7 @@ func newCommunity(name, mode string) *community {
 		}
 	}
 	for name, e := range events {
-		if kind.Of(e.kind).Readers == kind.Public {
+		if kind.Of(e.kind).Readers == kind.Public && !e.orphan {
 			c.attached[name] = true
 			c.channelFiles[name] = true
 		}
@@ -429,6 +431,9 @@ func (r reader) notVanished(e event) bool { return !r.hasVanished(e.author, e.cr
 
 func (r reader) inAudience(e event) bool {
 	audience := kind.AudienceOf(e.signed(""))
+	if e.orphan {
+		audience = kind.Author.Audience(e.signed(""))
+	}
 	return r.hasKey(func(user string) bool {
 		if e.kind == nostr.KindGiftWrap && r.hasVanished(user, e.createdAt()) {
 			return false

@@ -155,6 +155,8 @@ var keyProbes = []probe{
 		func(c *community, user, name string) any { return c.hasVanished(user, events[name].createdAt()) }),
 	userProbe("Unexpired", access.Unexpired("e", strconv.Itoa(now)), allEvents,
 		func(_ *community, _, name string) any { return unexpired(events[name].expires) }),
+	userProbe("Orphan", access.Orphan("e"), allEvents,
+		func(_ *community, _, name string) any { return events[name].orphan }),
 	userProbe("Live", access.Live("mc.id", "e", access.DatabaseTime), allEvents,
 		func(c *community, _, name string) any { return c.isLive(events[name]) }),
 	userProbe("UploadedFile", access.UploadedFile("mc.id", "f.sha256", "mu.key"), allFiles, uploaded),

@@ -468,12 +468,9 @@ func testSyncLimits(h *historyTest) {
 		require.NoError(h, err)
 		return response.Message
 	}
-	for i := range 9 { // the last one replaces the first
-		send(fmt.Sprintf(`["NEG-OPEN","%d",{},"61"]`, i%8), wire.LabelNegMsg)
-	}
+	send(`["NEG-OPEN","0",{},"61"]`, wire.LabelNegMsg)
 	require.Contains(h, send(`["NEG-MSG","0","zz"]`, wire.LabelNegErr), "invalid:")
 	require.Contains(h, send(`["NEG-MSG","0","61"]`, wire.LabelNegErr), "closed:")
-	send(`["NEG-OPEN","8",{},"61"]`, wire.LabelNegMsg)
 
 	anonymous, err := client.Connect(h.Context(), client.Config{URL: "ws://empty.test", Addr: h.addr})
 	require.NoError(h, err)

@@ -153,7 +153,9 @@ var nip45 = []suite.Case{
 		ID: "hll-address", Required: true,
 		Title: "HyperLogLog registers are correct for an address",
 		Run: func(t *suite.T) {
-			checkHyperLogLog(t, 1111, "A", "30023:"+t.Key().PubKey().String()+":article")
+			author := t.User()
+			author.MustPublish(author.Event(t.Now(), nostr.KindArticle, "text", nostr.Tag{"d", "article"}))
+			checkHyperLogLog(t, 1111, "A", "30023:"+author.Hex+":article")
 		},
 	},
 	{

@@ -73,6 +73,7 @@ var nip70 = []suite.Case{
 			alice := t.User()
 			bob := t.User()
 			e := alice.Note("for all", nostr.Tag{"x", "-"})
+			alice.MustPublish(e)
 			bob.MustPublish(bob.Event(t.Now(), kindRepost, string(e.AppendJSON(nil)), refID(e), nostr.Tag{"p", alice.Hex}))
 		},
 	},

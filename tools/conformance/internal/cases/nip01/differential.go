@@ -71,9 +71,9 @@ var differentialCases = []suite.Case{
 	},
 }
 
-// datasetKinds covers every storage class.
+// datasetKinds covers every storage class. It has no comments, because a relay may require their targets.
 var datasetKinds = []nostr.Kind{
-	1, 1, 1, 7, 7, 1111, suite.KindReplaceable, 10_003, suite.KindAddressable, 30_024, suite.KindEphemeral,
+	1, 1, 1, 7, 7, 1112, suite.KindReplaceable, 10_003, suite.KindAddressable, 30_024, suite.KindEphemeral,
 }
 
 // dataset is a set of random events and their authors. Generated filters always select by author,
@@ -269,7 +269,7 @@ func checkLiveMatchesStored(t *suite.T) {
 		subs[i] = reader.Subscribe(asAny(lists[i])...)
 	}
 	before := d.store.Visible()
-	d.publishRandom(t, 100, []nostr.Kind{1, 1, 7, 1111})
+	d.publishRandom(t, 100, []nostr.Kind{1, 1, 7, 1112})
 	for i, list := range lists {
 		var want []*nostr.Event
 		for _, e := range d.store.Visible() {
