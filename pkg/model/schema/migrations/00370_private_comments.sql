@@ -68,8 +68,8 @@ DECLARE
     channel bigint;
     is_orphan boolean;
 BEGIN
-    IF is_public
-        AND NOT EXISTS (SELECT FROM ingest.channels WHERE community_id = community AND public.whole_community(community_id))
+    IF is_public AND NOT EXISTS (
+        SELECT FROM ingest.channels WHERE community_id = community AND public.whole_community(community_id))
     THEN
         RETURN; -- a plain public relay, which can have millions of notes
     END IF;
@@ -113,7 +113,8 @@ BEGIN
                 DELETE FROM ingest.attachments WHERE community_id = community AND event_id = answer.id;
             ELSE
                 UPDATE ingest.events SET channel_id = channel WHERE community_id = community AND seq = answer.seq;
-                UPDATE ingest.attachments SET channel_id = channel WHERE community_id = community AND event_id = answer.id;
+                UPDATE ingest.attachments SET channel_id = channel
+                WHERE community_id = community AND event_id = answer.id;
                 UPDATE search.documents SET channel_id = channel
                 WHERE community_id = community AND ord = answer.ord AND seq = answer.seq;
             END IF;

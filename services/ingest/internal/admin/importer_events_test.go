@@ -111,7 +111,8 @@ func TestImportEvents_PutsACommentWithItsArticle(t *testing.T) {
 	require.Equal(t, []*nostr.Event{comment}, f.ChannelEvents("hall", nostr.KindComment))
 
 	require.Contains(t, f.exportEvents(), comment)
-	f.Exec(`UPDATE ingest.events SET channel_id = NULL, audience = '{}' WHERE id = $1`, comment.ID[:])
+	f.Exec(`UPDATE ingest.events SET channel_id = NULL, audience = '{}' WHERE community_id = $1 AND id = $2`,
+		comment.ID[:])
 	require.NotContains(t, f.exportEvents(), comment, "another relay would publish it")
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -52,7 +51,7 @@ func TestSubjects_PassOnTheirChannel(t *testing.T) {
 	article := "30023:" + nostrtest.PubKey("owner").String() + ":pay"
 	first := f.comment("owner", tag("E", thread))
 	f.MustAccept(first, f.event("alice", nostr.KindArticle, tag("d", "news")))
-	f.Exec(`UPDATE ingest.channels SET previous_required = true WHERE h = 'secret'`)
+	f.Exec(`UPDATE ingest.channels SET previous_required = true WHERE community_id = $1 AND h = 'secret'`)
 	for channel, events := range map[string]map[string]*policy.ValidatedEvent{
 		"secret": {
 			"root and parent":    f.comment("owner", tag("E", thread), tag("K", "11"), tag("e", thread)),
@@ -98,7 +97,7 @@ func TestSubjects_HiddenLooksLikeMissing(t *testing.T) {
 	direct := f.event("alice", nostr.KindDirectMessage, storetest.P("bob"))
 	orphan := f.comment("alice")
 	f.MustAccept(direct, orphan)
-	f.Exec(`UPDATE ingest.events SET audience = '{}' WHERE id = $1`, orphan.Event.ID[:])
+	f.Exec(`UPDATE ingest.events SET audience = '{}' WHERE community_id = $1 AND id = $2`, orphan.Event.ID[:])
 	missing := nostrtest.Tag("e", missingID)
 	want := f.Submit(f.comment("bob", missing))
 	require.Equal(t, fault.Invalid, want.Reason)
@@ -135,7 +134,7 @@ func TestSubjects_ApplyTheChannelsRules(t *testing.T) {
 
 func TestSubjects_MayBeElsewhereInAPublicCommunity(t *testing.T) {
 	f := newSubjectFixture(t)
-	f.Exec(`UPDATE ingest.communities SET access = $1`, string(api.AccessPublic))
+	f.Exec(`UPDATE ingest.communities SET access = 'public' WHERE id = $1`)
 	for _, subject := range []nostrtest.Option{nostrtest.Tag("e", missingID), storetest.E(f.thread)} {
 		ve := f.comment("bob", subject)
 		f.MustAccept(ve)

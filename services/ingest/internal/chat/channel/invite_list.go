@@ -6,7 +6,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
-	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -28,16 +27,6 @@ var sqlRevokeInvite = stmt.Exec3[tenant.ID, int64, []byte](`
 DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2 AND `+inviteID+`::bytea = $3`,
 	stmt.Uses("channel_invites_pkey"))
 
-type actorRow struct {
-	Admitted      bool
-	ChannelRole   Role
-	CommunityRole access.Role
-}
-
-var sqlActor = stmt.Query3[tenant.ID, int64, nostr.PubKey, actorRow](`
-SELECT ` + access.Admitted("$1", "$3") + ` AS admitted, ` + access.ChannelRole("$1", "$2", "$3") + ` AS channel_role,
-    ` + access.RoleOf("$1", "$3") + ` AS community_role`)
-
 // HandleInvites registers the operations on the channels' invites.
 func (s *Store) HandleInvites(m *httpapi.Mux) {
 	httpapi.Handle(m, api.ListChannelInvites, s.listInvites)
@@ -47,23 +36,15 @@ func (s *Store) HandleInvites(m *httpapi.Mux) {
 func (s *Store) listInvites(
 	ctx context.Context, c httpapi.Caller, in api.ChannelInviteQuery,
 ) (list api.ChannelInviteList, err error) {
-	err = s.db.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
-		ch, err := readAsManager(ctx, r, in.Channel)
-		if err != nil {
-			return err
-		}
-		list.Invites, err = sqlListInvites(r.Community, ch.ID).All(ctx, r.Conn)
+	err = s.asManager(ctx, c, in.Channel, func(tx *txn.Tx, ch *Channel) (err error) {
+		list.Invites, err = sqlListInvites(tx.Community, ch.ID).All(ctx, tx.Conn)
 		return err
 	})
 	return list, err
 }
 
 func (s *Store) revokeInvite(ctx context.Context, c httpapi.Caller, in api.ChannelInviteRef) (api.Empty, error) {
-	_, err := s.db.ModifyActive(ctx, c.Community, c.PubKey, func(tx *txn.Tx) error {
-		ch, err := readAsManager(ctx, tx.Reader, in.Channel)
-		if err != nil {
-			return err
-		}
+	err := s.asManager(ctx, c, in.Channel, func(tx *txn.Tx, ch *Channel) error {
 		tag, err := sqlRevokeInvite(tx.Community, ch.ID, []byte(in.ID)).Exec(ctx, tx.Conn)
 		if err != nil {
 			return fmt.Errorf("revoke channel invite: %w", err)
@@ -77,28 +58,24 @@ func (s *Store) revokeInvite(ctx context.Context, c httpapi.Caller, in api.Chann
 	return api.Empty{}, err
 }
 
-// readAsManager returns channel h if the actor manages it. It needs no lock.
-func readAsManager(ctx context.Context, r txn.Reader, h string) (*Channel, error) {
+// asManager calls fn under the community lock if the caller manages channel h.
+func (s *Store) asManager(ctx context.Context, c httpapi.Caller, h string, fn func(*txn.Tx, *Channel) error) error {
 	notFound := fault.New(fault.NotFound, "channel not found")
 	if !nostr.ValidChannelID(h) {
-		return nil, notFound
+		return notFound
 	}
-	ch, err := Read(ctx, r, h)
-	if err != nil {
-		return nil, err
-	}
-	row, err := sqlActor(r.Community, ch.ID, r.Actor).One(ctx, r.Conn)
-	if err != nil {
-		return nil, fmt.Errorf("read channel roles: %w", err)
-	}
-	ch.ActorRole = row.ChannelRole
-	ch.actor.Role = row.CommunityRole
-	switch {
-	case !row.Admitted || ch.Hidden():
-		return nil, notFound
-	case !ch.ActingRole().Manages():
-		return nil, fault.New(fault.Restricted, "only the channel's owners and admins can manage its invites").
-			WithCode(errcode.ChannelAdminRequired)
-	}
-	return ch, nil
+	_, err := s.db.ModifyActive(ctx, c.Community, c.PubKey, func(tx *txn.Tx) error {
+		ch, err := Load(ctx, tx, h, tx.Actor)
+		switch {
+		case err != nil:
+			return err
+		case ch.Hidden():
+			return notFound
+		case !ch.ActingRole().Manages():
+			return fault.New(fault.Restricted, "only the channel's owners and admins can manage its invites").
+				WithCode(errcode.ChannelAdminRequired)
+		}
+		return fn(tx, ch)
+	})
+	return err
 }

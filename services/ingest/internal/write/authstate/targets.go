@@ -12,7 +12,8 @@ import (
 )
 
 // channelColumns selects a channelRow for channel c and user q.writer.
-var channelColumns = `coalesce(c.h, '') AS h, coalesce(c.id, 0) AS channel_id, coalesce(c.acl_version, 0) AS acl_version,
+var channelColumns = `
+    coalesce(c.h, '') AS h, coalesce(c.id, 0) AS channel_id, coalesce(c.acl_version, 0) AS acl_version,
     coalesce(c.visibility = 'private', false) AS private, coalesce(c.restricted, false) AS restricted,
     c.archived_at IS NOT NULL AS archived, coalesce(c.previous_required, false) AS previous_required,
     ` + access.InChannel("q.community_id", "c.id", "q.writer") + ` AS member`
