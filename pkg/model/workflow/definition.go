@@ -44,6 +44,8 @@ const (
 	OnManual   TriggerType = "manual"
 )
 
+var triggerTypes = []TriggerType{OnMessage, OnReaction, OnDiff, OnSchedule, OnWebhook, OnManual}
+
 // IsEvent reports whether the trigger is an event in the workflow's channel.
 func (t TriggerType) IsEvent() bool { return t == OnMessage || t == OnReaction || t == OnDiff }
 
@@ -63,6 +65,8 @@ const (
 	RequestApproval Action = "request_approval"
 	Delay           Action = "delay"
 )
+
+var actions = []Action{SendMessage, SendDM, SetChannelTopic, AddReaction, CallWebhook, RequestApproval, Delay}
 
 // Definition is a validated workflow. It is immutable and safe for concurrent use.
 type Definition struct {
@@ -175,6 +179,8 @@ type Args struct {
 	To      nostr.PubKey
 	From    Approver
 	Request *Request
+	// People holds the keys that the name filter was given. See Scope.SetNames.
+	People []nostr.PubKey
 }
 
 // Render expands the step's templates and validates the results.
@@ -203,6 +209,7 @@ func (s *Step) Render(scope Scope) (Args, error) {
 	if r.err != nil {
 		return Args{}, r.err
 	}
+	args.People = r.people
 	return args, err
 }
 

@@ -52,7 +52,7 @@ func Parse(source string) (*Definition, error) {
 
 func (d *Definition) parseTrigger(m *mapping) {
 	m.require("on")
-	d.On = enum(m, "on", "", OnMessage, OnReaction, OnDiff, OnSchedule, OnWebhook, OnManual)
+	d.On = enum(m, "on", "", triggerTypes...)
 	if d.On.IsEvent() {
 		d.filter = d.parseCondition(m, "filter")
 	}
@@ -123,9 +123,8 @@ func (d *Definition) useTemplate(t template) error {
 func (d *Definition) parseStep(m *mapping) *Step {
 	m.require("id", "action")
 	s := &Step{
-		ID: m.string("id"),
-		Action: enum(m, "action", "",
-			SendMessage, SendDM, SetChannelTopic, AddReaction, CallWebhook, RequestApproval, Delay),
+		ID:              m.string("id"),
+		Action:          enum(m, "action", "", actions...),
 		If:              d.parseCondition(m, "if"),
 		Timeout:         time.Duration(m.positive("timeout_secs", 0, int(maxDuration.Seconds()))) * time.Second,
 		ContinueOnError: enum(m, "on_error", "fail", "fail", "continue") == "continue",

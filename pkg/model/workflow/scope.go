@@ -86,6 +86,12 @@ type Scope map[string]any
 // nestedKey holds the document in which a Scope looks up all other variables. No variable has this name.
 const nestedKey = "."
 
+// namesKey is like nestedKey for the names of people.
+const namesKey = ".names"
+
+// SetNames gives the name filter its results, by hex key. It writes any other key as an npub.
+func (s Scope) SetNames(names map[string]string) { s[namesKey] = names }
+
 func (s Scope) get(variable string) any {
 	if value, ok := s[variable]; ok {
 		return value

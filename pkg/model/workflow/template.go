@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -31,6 +32,7 @@ type segment struct {
 	variable string // empty for a literal
 	filter   func(string) string
 	isJSON   bool // the filter produces a JSON string
+	isName   bool // the value is a key, which its name replaces if the scope has one
 }
 
 func parseTemplate(text string) (template, error) {
@@ -81,6 +83,9 @@ func (t template) prefix() string {
 	return t[0].source
 }
 
+// filters lists what setFilter accepts, without Buzz's alias.
+var filters = []string{"name", "npub", "json", "truncate(N)"}
+
 func (s *segment) setFilter(name string) error {
 	switch name {
 	case "":
@@ -88,12 +93,15 @@ func (s *segment) setFilter(name string) error {
 	case "json":
 		s.filter = quoteJSON
 		s.isJSON = true
+	case "name":
+		s.filter = npub
+		s.isName = true
 	case "npub", "truncate_pubkey":
 		s.filter = npub
 	default:
 		match := truncateFilter.FindStringSubmatch(name)
 		if match == nil {
-			return fmt.Errorf("unknown filter %.64q; use truncate(N), npub or json", name)
+			return fmt.Errorf("unknown filter %.64q; use one of %s", name, strings.Join(filters, ", "))
 		}
 		runes, _ := strconv.Atoi(match[1])
 		s.filter = func(value string) string { return fmt.Sprintf("%.*s", runes, value) }
@@ -131,12 +139,24 @@ func verbatim(_ segment, text string) string { return text }
 
 // renderer expands the templates of one step and records whether they exceed the size limit.
 type renderer struct {
-	scope Scope
-	size  int
-	err   error
+	scope  Scope
+	size   int
+	err    error
+	people []nostr.PubKey // the keys that the name filter was given
 }
 
 func (r *renderer) text(t template) string { return r.render(t, verbatim) }
+
+// name returns the name of the person whose key is value, or else fallback.
+func (r *renderer) name(value, fallback string) string {
+	key, err := nip19.ParsePubKey(value)
+	if err != nil {
+		return fallback
+	}
+	r.people = append(r.people, key)
+	names, _ := r.scope[namesKey].(map[string]string)
+	return cmp.Or(names[key.String()], fallback)
+}
 
 // render leaves the placeholders of undefined variables in place, as Buzz does.
 func (r *renderer) render(t template, escape escaper) string {
@@ -148,6 +168,9 @@ func (r *renderer) render(t template, escape escaper) string {
 			s.isJSON = false
 		case string:
 			text = s.filter(value)
+			if s.isName {
+				text = r.name(value, text)
+			}
 		default:
 			text = s.filter(fmt.Sprint(value))
 		}

@@ -70,10 +70,11 @@ func (p *parser) failf(at *yaml.Node, format string, args ...any) {
 // mapping reads the fields of a YAML mapping. A null field is the same as an absent field.
 type mapping struct {
 	*parser
-	node   *yaml.Node
-	keys   []*yaml.Node
-	values map[string]*yaml.Node
-	known  []string // names that were looked up
+	node     *yaml.Node
+	keys     []*yaml.Node
+	values   map[string]*yaml.Node
+	known    []string // names that were looked up
+	required []string
 }
 
 func (p *parser) mapping(node *yaml.Node) *mapping {
@@ -110,6 +111,7 @@ func (m *mapping) get(name string) *yaml.Node {
 }
 
 func (m *mapping) require(names ...string) {
+	m.required = append(m.required, names...)
 	for _, name := range names {
 		if m.get(name) == nil {
 			m.failf(m.node, "missing field %q", name)

@@ -1,5 +1,5 @@
 // Command genapi writes the OpenAPI file from the declarations in pkg/api, and the web app's kinds
-// from the registry in pkg/nostr/kind:
+// and workflow language from pkg/nostr/kind and pkg/model/workflow:
 //
 //	genapi [ROOT]
 //
@@ -23,9 +23,10 @@ import (
 
 // Paths relative to the root of the repository.
 const (
-	outputFile = "services/docs/reference/openapi.yaml"
-	kindsFile  = "services/web/src/relay/kinds.ts"
-	chartFile  = "charts/apiary/Chart.yaml"
+	outputFile   = "services/docs/reference/openapi.yaml"
+	kindsFile    = "services/web/src/relay/kinds.ts"
+	languageFile = "services/web/src/workflows/language.ts"
+	chartFile    = "charts/apiary/Chart.yaml"
 )
 
 func main() {
@@ -38,7 +39,8 @@ func run(root string) error {
 	if err != nil {
 		return err
 	}
-	for name, text := range map[string]string{outputFile: openAPI, kindsFile: generateKinds()} {
+	files := map[string]string{outputFile: openAPI, kindsFile: generateKinds(), languageFile: generateLanguage()}
+	for name, text := range files {
 		err := os.WriteFile(filepath.Join(root, name), []byte(text), 0o644) //nolint:gosec // part of the repository
 		if err != nil {
 			return err

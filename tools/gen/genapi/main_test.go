@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/model/workflow"
 	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 )
 
@@ -19,8 +20,21 @@ func TestOpenAPIFile_IsUpToDate(t *testing.T) {
 	require.Equal(t, want, string(got), `run "make gen-api"`)
 }
 
-func TestKindsFile_IsUpToDate(t *testing.T) {
-	got, err := os.ReadFile(filepath.Join(repo.Root(t), kindsFile))
-	require.NoError(t, err)
-	require.Equal(t, generateKinds(), string(got), `run "make gen-api"`)
+func TestWebAppFiles_AreUpToDate(t *testing.T) {
+	for name, want := range map[string]string{kindsFile: generateKinds(), languageFile: generateLanguage()} {
+		got, err := os.ReadFile(filepath.Join(repo.Root(t), name))
+		require.NoError(t, err)
+		require.Equal(t, want, string(got), `run "make gen-api"`)
+	}
+}
+
+func TestWorkflowTemplates_AreValid(t *testing.T) {
+	names, _ := filepath.Glob(filepath.Join(repo.Root(t), filepath.Dir(languageFile), "templates/*.yaml"))
+	require.NotEmpty(t, names)
+	for _, name := range names {
+		source, err := os.ReadFile(name)
+		require.NoError(t, err)
+		_, err = workflow.Parse(string(source))
+		require.NoError(t, err, name)
+	}
 }

@@ -95,6 +95,11 @@ GRANT SELECT ON workflow.channel_members TO apiary_workflow;
 CREATE OR REPLACE VIEW workflow.barred_keys AS SELECT community_id, pubkey FROM ingest.effective_bans WHERE NOT lapsed;
 GRANT SELECT ON workflow.barred_keys TO apiary_workflow;
 
+-- The name that is shown for each key.
+CREATE OR REPLACE VIEW workflow.names AS
+SELECT n.community_id, n.pubkey, n.name, n.borrowed FROM ingest.shown_names n;
+GRANT SELECT ON workflow.names TO apiary_workflow;
+
 -- Pairs each moderator with every channel but conversations. It does not check access, so use it
 -- together with workflow.channel_role.
 CREATE OR REPLACE VIEW workflow.channel_moderators AS

@@ -16,12 +16,17 @@ function intercept(event: HashChangeEvent) {
   if (leaving) return;
   event.stopImmediatePropagation();
   history.replaceState(null, "", event.oldURL);
+  confirmDiscard(() => leave(new URL(event.newURL).hash, { replace: true }));
+}
+
+/** Calls discard if the user agrees to lose their unsaved changes. */
+export function confirmDiscard(discard: () => void) {
   openForm({
     title: "Discard your changes?",
     body: "They have not been saved.",
     submit: "Discard",
     destructive: true,
-    onSubmit: () => leave(new URL(event.newURL).hash, { replace: true }),
+    onSubmit: discard,
   });
 }
 

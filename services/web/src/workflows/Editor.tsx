@@ -16,27 +16,15 @@ import { describeError, humanize } from "../ui/format";
 import { Page } from "../ui/layout";
 import { Name } from "../ui/people";
 import { Status } from "../ui/states";
-import { leave, useUnsavedGuard } from "../ui/useUnsavedGuard";
-import type { Workflow } from "./model";
+import { confirmDiscard, leave, useUnsavedGuard } from "../ui/useUnsavedGuard";
+import { parseDefinition, type Workflow } from "./model";
 import { Secrets } from "./Secrets";
+import { Vocabulary } from "./Vocabulary";
 import { YamlInput } from "./YamlInput";
 
-const template = `name: Deploy approval
-trigger:
-  on: message_posted
-  filter: str_starts_with(trigger_text, '!deploy')
-steps:
-  - id: gate
-    name: Ask for approval
-    action: request_approval
-    from: any
-    prevent_self_approval: true
-    message: "Approve {{trigger.text}}?"
-  - id: announce
-    name: Tell the channel
-    action: send_message
-    text: The deploy was approved.
-`;
+const templates = Object.values(
+  import.meta.glob<string>("./templates/*.yaml", { query: "?raw", import: "default", eager: true }),
+);
 
 async function validate({ source }: { source: string }) {
   return (await api("POST /workflows/validate", { body: source })).problems;
@@ -89,11 +77,11 @@ export default function Editor({ workflow }: { workflow?: Workflow }) {
   );
 }
 
-/** Edits workflow, or creates one that starts as a copy of original or as the template. */
+/** Edits workflow, or creates one that starts as a copy of original or as a template. */
 function DefinitionForm({ workflow, original }: { workflow?: Workflow; original?: Workflow }) {
   const [id] = useState(() => workflow?.id ?? uuid());
   const [revision] = useState(workflow?.event); // saving fails if a newer one exists
-  const initial = revision?.content ?? original?.event.content ?? template;
+  const [initial, setInitial] = useState(revision?.content ?? original?.event.content ?? templates[0] ?? "");
   const [source, setSource] = useState(initial);
   useUnsavedGuard(source !== initial);
   const [debounced] = useDebouncedValue(source, 400);
@@ -102,6 +90,14 @@ function DefinitionForm({ workflow, original }: { workflow?: Workflow; original?
     useAllChannels(!workflow).data?.filter(({ type, archived }) => type !== "direct" && !archived) ?? [];
   const current = useChannel(workflow?.channel ?? "");
 
+  const chooseTemplate = (template: string) => {
+    const apply = () => {
+      setInitial(template);
+      setSource(template);
+    };
+    if (source === initial) apply();
+    else confirmDiscard(apply);
+  };
   const save = async (field: Fields) => {
     const channel = workflow?.channel ?? field("channel");
     await ensureJoined(current ?? channels.find(({ id }) => id === channel));
@@ -131,7 +127,19 @@ function DefinitionForm({ workflow, original }: { workflow?: Workflow; original?
           data={channels.map(({ id, name }) => ({ value: id, label: name }))}
         />
       )}
-      <YamlInput initial={initial} problem={problems?.[0]} onChange={setSource} />
+      {!workflow && !original && (
+        <NativeSelect
+          label="Template"
+          maw={320}
+          value={initial}
+          data={templates.map((value) => ({ value, label: parseDefinition(value).name }))}
+          onChange={({ target }) => chooseTemplate(target.value)}
+        />
+      )}
+      <div className="definition">
+        <YamlInput initial={initial} problem={problems?.[0]} onChange={setSource} />
+        <Vocabulary />
+      </div>
       <Group gap="xs" role="status" mih={22}>
         <Validation problems={problems} error={error} />
       </Group>

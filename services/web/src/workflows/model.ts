@@ -20,7 +20,7 @@ export interface Workflow extends Definition {
   event: Event;
 }
 
-function parseDefinition(source: string): Definition {
+export function parseDefinition(source: string): Definition {
   try {
     return parse(source, { schema: "failsafe" });
   } catch {

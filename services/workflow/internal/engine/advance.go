@@ -126,6 +126,8 @@ func (e *Engine) runStep(ctx context.Context, r *run) error {
 		r.suspend(api.StatusWaiting, r.stepStartedAt.Add(step.Wait))
 	case r.capAtDeadline(now).Before(now):
 		r.failStep(errStepTimeout)
+	case r.Names == nil && len(args.People) > 0: // committed first, like the mentions below
+		return e.resolveNames(ctx, r, args.People)
 	case step.Action == workflow.RequestApproval:
 		return e.requestApproval(ctx, r, args)
 	case step.Action == workflow.SendMessage && r.Mentions == nil && mention.Any(withoutCodeMarks(args.Text)):

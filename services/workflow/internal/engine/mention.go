@@ -8,7 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/mention"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -27,6 +29,39 @@ SELECT encode(pubkey, 'hex') AS key, profile FROM workflow.channel_members m
 WHERE community_id = $1 AND channel_id = $2
     AND NOT EXISTS (SELECT FROM workflow.barred_keys b WHERE b.community_id = $1 AND b.pubkey = m.pubkey OFFSET 0)
 ORDER BY added_at LIMIT 5000`, stmt.Uses("channel_members_pkey"))
+
+type namesArgs struct {
+	Community tenant.ID
+	Channel   int64
+	Author    string
+	Keys      [][]byte
+}
+
+// sqlNames names only the trigger's author and the channel's members. A run's keys can come from a guest or from a
+// webhook's sender, who must not be able to look up the rest of the community.
+var sqlNames = stmt.Query[namesArgs, api.Name](`
+SELECT n.pubkey, n.name, n.borrowed FROM (SELECT DISTINCT unnest(@keys::bytea[])) AS q (pubkey)
+CROSS JOIN LATERAL (SELECT * FROM workflow.names WHERE community_id = @community AND pubkey = q.pubkey OFFSET 0) AS n
+WHERE encode(q.pubkey, 'hex') = @author OR EXISTS (SELECT FROM workflow.channel_members
+    WHERE community_id = @community AND channel_id = @channel AND pubkey = q.pubkey OFFSET 0)`,
+	stmt.Uses("names_pkey", "names_skeleton"))
+
+// resolveNames sets r.Names.
+func (e *Engine) resolveNames(ctx context.Context, r *run, people []nostr.PubKey) error {
+	args := namesArgs{Community: r.community, Channel: r.channelID, Author: r.trigger.Author}
+	for _, key := range people {
+		args.Keys = append(args.Keys, key[:])
+	}
+	names, err := sqlNames(args).All(ctx, e.db)
+	if err != nil {
+		return fmt.Errorf("read names: %w", err)
+	}
+	r.Names = map[string]string{}
+	for _, name := range names {
+		r.Names[name.PubKey.String()] = name.Label()
+	}
+	return nil
+}
 
 // resolveMentions sets r.Mentions to the channel members that text names as @Name. Clients and
 // agents are notified only by p tags. It also sets r.Prompts and r.Missed.

@@ -51,6 +51,8 @@ type state struct {
 	Trace []api.StepResult `json:"trace,omitempty"`
 	// WakeAt is the end of the current delay, backoff or approval.
 	WakeAt time.Time `json:"wake_at,omitzero"`
+	// Names holds the results of the current step's name filters, by hex key. It is nil until resolved.
+	Names map[string]string `json:"names,omitzero"`
 	// Mentions holds the keys that the current step's message mentions. It is nil until resolved.
 	Mentions []string `json:"mentions,omitzero"`
 	// Prompts holds those of Mentions that the definition itself names.
@@ -167,6 +169,7 @@ func (r *run) failStep(f *failure) {
 
 func (r *run) nextStep() {
 	r.Step++
+	r.Names = nil
 	r.Mentions = nil
 	r.Prompts = nil
 	r.Missed = nil

@@ -135,6 +135,7 @@ func (h *History) change(ctx context.Context, action string, fn func(pgx.Tx) err
 // send them to another server.
 func (e *Engine) render(ctx context.Context, r *run) (workflow.Args, error) {
 	scope := workflow.NewScope(&r.trigger, r.Trace[:r.Step])
+	scope.SetNames(r.Names)
 	names := r.step().Secrets()
 	origins := map[string]string{}
 	if len(names) > 0 {
