@@ -127,6 +127,8 @@ type Channel struct {
 	StandsIn bool `json:"stands_in,omitempty"`
 	// MemberCount omits banned members and unclaimed imported authors, unless kind 39002 is truncated.
 	MemberCount int `json:"member_count"`
+	// HasGuests is true if a guest of the community can read the channel. It needs joined or id in the query.
+	HasGuests bool `json:"has_guests,omitempty"`
 	// Participants is set only for conversations.
 	Participants []nostr.PubKey `json:"participants,omitempty"`
 }

@@ -19,8 +19,8 @@ var (
 		Pattern: "DELETE /api/transfers/{pubkey}", Service: Ingest, Caller: Moderator,
 	})
 
-	// LookUpNames returns the name to show for each key that has one. A guest gets only the names of keys that
-	// share a channel with it, and a token that is limited to channels gets none.
+	// LookUpNames returns the name to show for each key that has a name or a standing. A guest gets only the keys
+	// that share a channel with it, and a token that is limited to channels gets none.
 	LookUpNames = define[NameLookup, NameList](Route{
 		Pattern: "POST /api/names", Service: Ingest, Caller: Member, Scopes: []string{ScopeMessagesRead},
 		MaxBody: 64 << 10, ReadOnly: true,
@@ -91,7 +91,7 @@ type NameList struct {
 // Name is the display name of a key.
 type Name struct {
 	PubKey nostr.PubKey `json:"pubkey"`
-	// Name is one line of at most 80 characters.
+	// Name is one line of at most 80 characters. It is empty for a key that has only a standing.
 	Name string `json:"name"`
 	// Borrowed is true if another person had a similar name first. Clients should then show the end of
 	// the key beside the name.
@@ -100,6 +100,9 @@ type Name struct {
 	FromProvider bool `json:"from_provider"`
 	// Owner is set for an agent. A hosted agent's profile has no attestation that would name its owner.
 	Owner nostr.PubKey `json:"owner,omitzero"`
+	// Standing is guest for a guest of the community, deactivated for a person without access, and otherwise
+	// absent. A replaced key has the standing of its replacement.
+	Standing string `json:"standing,omitempty"`
 }
 
 // Label returns the name, followed by the last six characters of the npub if it is borrowed.

@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -62,9 +63,10 @@ func policyPage(pattern string) *Route {
 
 // Limits of an invite.
 const (
-	DefaultInviteTTL = 72 * time.Hour
-	MaxInviteTTL     = 30 * 24 * time.Hour
-	MaxInviteUses    = 10_000
+	DefaultInviteTTL  = 72 * time.Hour
+	MaxInviteTTL      = 30 * 24 * time.Hour
+	MaxInviteUses     = 10_000
+	MaxInviteChannels = 10
 )
 
 // InviteRequest limits a new invite. The zero value is valid.
@@ -75,11 +77,15 @@ type InviteRequest struct {
 	MaxUses *uint32 `json:"max_uses,omitempty"`
 	// Role is member, which is the default, or guest.
 	Role string `json:"role,omitempty"`
+	// Channels holds the IDs of up to 10 channels that a new guest joins. The caller must be an owner or admin of
+	// each, now and when the invite is used. A key that has been in the community before joins none.
+	Channels []string `json:"channels,omitempty"`
 }
 
 // Validate returns an error that describes the first invalid field.
 func (r *InviteRequest) Validate() error {
 	const maxSeconds = int64(MaxInviteTTL / time.Second)
+	invalid := func(id string) bool { return !nostr.ValidChannelID(id) }
 	switch {
 	case r.TTLSeconds != nil && (*r.TTLSeconds < 1 || *r.TTLSeconds > maxSeconds):
 		return fmt.Errorf("invite TTL must be between 1 and %d seconds", maxSeconds)
@@ -89,6 +95,10 @@ func (r *InviteRequest) Validate() error {
 		return fmt.Errorf("max_uses must be at most %d", MaxInviteUses)
 	case r.Role != "" && r.Role != "member" && r.Role != "guest":
 		return errors.New("an invite's role must be member or guest")
+	case len(r.Channels) > 0 && r.Role != "guest":
+		return errors.New("only an invite with the role guest can name channels")
+	case len(r.Channels) > MaxInviteChannels || slices.ContainsFunc(r.Channels, invalid):
+		return fmt.Errorf("channels must be at most %d channel IDs", MaxInviteChannels)
 	}
 	return nil
 }
@@ -117,6 +127,8 @@ type Invite struct {
 	Uses uint32 `json:"uses"`
 	// MaxUses is omitted for an unlimited invite.
 	MaxUses uint32 `json:"max_uses,omitempty"`
+	// Channels holds the IDs of those of the invite's channels that the caller can see.
+	Channels []string `json:"channels,omitempty"`
 }
 
 // InviteList lists invites.

@@ -192,7 +192,7 @@ func (c *Client) labels(ctx context.Context, keys []nostr.PubKey) (map[nostr.Pub
 			return err
 		})
 		for _, name := range list.Names {
-			labels[name.PubKey] = name.Label()
+			labels[name.PubKey] = cmp.Or(name.Label(), labels[name.PubKey])
 		}
 	}
 	return labels, nil

@@ -34,14 +34,14 @@ func TestInvite_SendsOptionsOverHTTP(t *testing.T) {
 		h, cfg := newHTTPRelay(t, cannedResponse{200, `{"code":"v2.abc"}`})
 		cfg.URL = scheme + strings.TrimPrefix(cfg.URL, "http")
 		// The relay validates the values.
-		for opts, want := range map[api.InviteRequest]string{
+		for opts, want := range map[*api.InviteRequest]string{
 			{TTLSeconds: new(int64(129600))}:                      `{"ttl_secs":129600}`,
 			{MaxUses: new(uint32(3))}:                             `{"max_uses":3}`,
 			{TTLSeconds: new(int64(60)), MaxUses: new(uint32(0))}: `{"ttl_secs":60,"max_uses":0}`,
 			{TTLSeconds: new(int64(0))}:                           `{"ttl_secs":0}`,
 		} {
 			h.requests = nil
-			invite, err := api.CreateInvite.Call(t.Context(), connect(t, cfg), opts)
+			invite, err := api.CreateInvite.Call(t.Context(), connect(t, cfg), *opts)
 			require.NoError(t, err)
 			require.Equal(t, "v2.abc", invite.Code)
 			require.Equal(t, []string{"/api/invites " + want}, h.requests)

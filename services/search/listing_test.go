@@ -87,6 +87,27 @@ func TestFindUsers_MatchesAnyWordOnce(t *testing.T) {
 	require.Empty(t, find("Ann Anders", ""), "the index is not the authority")
 }
 
+func TestListChannels_SaysWhichAGuestCanRead(t *testing.T) {
+	o := newOffice(t)
+	withGuests := func() (ids []string) {
+		page, err := api.ListChannels.Call(t.Context(), o.as("Zoë Adams"), api.ChannelQuery{Joined: true})
+		require.NoError(t, err)
+		for _, ch := range page.Channels {
+			if ch.HasGuests {
+				ids = append(ids, ch.ID)
+			}
+		}
+		return ids
+	}
+	o.db.Exec(t, `UPDATE ingest.channels SET member_count = 2`)
+	require.Equal(t, []string{"dev-ops"}, withGuests())
+	o.db.Promote(t, o.community, "guest", nostrtest.PubKey("second"))
+	o.db.Promote(t, o.community, "guest", nostrtest.PubKey("third"))
+	require.Equal(t, []string{"dev-ops"}, withGuests(), "with more guests than members")
+	o.db.Ban(t, o.community, nostrtest.PubKey("Gus"))
+	require.Empty(t, withGuests())
+}
+
 func TestListMembers_PagesInListOrder(t *testing.T) {
 	o := newOffice(t)
 	list := func(caller, search string) []string {

@@ -272,6 +272,12 @@ var adminRows = []row{
 			}
 		},
 	},
+	{
+		name: "name a channel in a guest's invite", covers: []string{"POST /api/invites"}, needs: moderate | manageChannel,
+		try: func(h *holder) bool {
+			return h.can(http.MethodPost, "/api/invites", `{"role":"guest","channels":["`+sceneChannel+`"]}`)
+		},
+	},
 	routeRow("GET /api/invites", "", "", moderate, ""),
 	{
 		name: "revoke an invite", covers: []string{"DELETE /api/invites/{id}"}, needs: moderate,

@@ -65,6 +65,11 @@ func Admitted(community, key string) string {
 		` AND acl_community.archived_at IS NULL AND ` + Admits("acl_community", key) + ` OFFSET 0)`
 }
 
+// Deactivated is true if the key is not [Admitted], unless it is a member who only needs to sign in.
+func Deactivated(community, key string) string {
+	return `(NOT (` + Admitted(community, key) + ` OR ` + Lapsed(community, key) + ` AND ` + Member(community, key) + `))`
+}
+
 // ModeratorRole is true if role is a [Role] that moderates. Its Go form is [Role.Moderates].
 func ModeratorRole(role string) string { return role + ` IN ('owner', 'admin')` }
 

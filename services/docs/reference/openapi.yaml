@@ -764,8 +764,8 @@ paths:
     post:
       operationId: LookUpNames
       tags: [identity]
-      summary: Returns the name to show for each key that has one
-      description: 'A guest gets only the names of keys that share a channel with it, and a token that is limited to channels gets none. Caller: member. Maximum body: 64 KiB.'
+      summary: Returns the name to show for each key that has a name or a standing
+      description: 'A guest gets only the keys that share a channel with it, and a token that is limited to channels gets none. Caller: member. Maximum body: 64 KiB.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/NameLookup'}}}
@@ -1449,22 +1449,6 @@ paths:
       parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/TurnResult'}}}
-        required: true
-      responses:
-        "200":
-          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
-          description: OK
-        default: {$ref: '#/components/responses/Error'}
-  /api/turns/{turn}/narrow:
-    post:
-      operationId: NarrowTurn
-      tags: [turn]
-      summary: Removes channels and repositories from what a running turn can read
-      description: 'It never adds any. A harness calls it before the turn reads anything, so that the turn has no more access than the turns that wrote its files. Caller: member. Maximum body: 32 KiB.'
-      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
-      parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
-      requestBody:
-        content: {application/json: {schema: {$ref: '#/components/schemas/TurnSources'}}}
         required: true
       responses:
         "200":
@@ -3503,6 +3487,9 @@ components:
         member_count:
           type: integer
           description: member_count includes unclaimed imported authors.
+        has_guests:
+          type: boolean
+          description: has_guests is true if a guest of the community can read the channel.
         participants:
           items: {type: string, pattern: '^[0-9a-f]{64}$'}
           type: array
@@ -4455,6 +4442,10 @@ components:
         max_uses:
           type: integer
           description: max_uses is omitted for an unlimited invite.
+        channels:
+          items: {type: string}
+          type: array
+          description: channels holds the IDs of those of the invite's channels that the caller can see.
       type: object
       required: [id, role, created_by, expires_at, uses]
       description: Invite is an invite that can still be claimed.
@@ -4479,6 +4470,10 @@ components:
         role:
           type: string
           description: role is member, which is the default, or guest.
+        channels:
+          items: {type: string}
+          type: array
+          description: channels holds the IDs of up to 10 channels that a new guest joins. The caller must be an owner or admin of each, now and when the invite is used. A key that has been in the community before joins none.
       type: object
       description: InviteRequest limits a new invite. The zero value is valid.
     JoinPolicy:
@@ -4678,7 +4673,7 @@ components:
         pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
         name:
           type: string
-          description: name is one line of at most 80 characters.
+          description: name is one line of at most 80 characters. It is empty for a key that has only a standing.
         borrowed:
           type: boolean
           description: borrowed is true if another person had a similar name first. Clients should then show the end of the key beside the name.
@@ -4689,6 +4684,9 @@ components:
           type: string
           pattern: ^[0-9a-f]{64}$
           description: owner is set for an agent. A hosted agent's profile has no attestation that would name its owner.
+        standing:
+          type: string
+          description: standing is guest for a guest of the community, deactivated for a person without access, and otherwise absent. A replaced key has the standing of its replacement.
       type: object
       required: [pubkey, name, borrowed, from_provider]
       description: Name is the display name of a key.
@@ -6030,6 +6028,10 @@ components:
           items: {type: string}
           type: array
           description: channels are the IDs of the channels that the credential can read now.
+        guests:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: guests are the community's guests in channel, even banned ones. A turn must not receive files from before one of them joined, because the files can hold what that guest may not read.
         conversation:
           type: string
           description: conversation identifies the thread, in 32 hex digits. A direct message channel counts as one thread.
@@ -6189,18 +6191,6 @@ components:
       type: object
       required: [text, input_tokens, output_tokens]
       description: TurnResult is the outcome of a turn.
-    TurnSources:
-      properties:
-        channels:
-          items: {type: string}
-          type: array
-          description: channels are IDs from Turn.Channels. The turn's own channel always remains.
-        repositories:
-          items: {type: string}
-          type: array
-          description: repositories are names from Turn.Repositories. The channel of each must be in channels.
-      type: object
-      description: TurnSources lists what a turn may continue to read.
     TurnStatus:
       properties:
         turn:

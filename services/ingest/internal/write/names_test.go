@@ -138,6 +138,27 @@ func TestLookUp_ShowsAGuestOnlyItsPeers(t *testing.T) {
 	require.Equal(t, "Olga", f.lookUp("guest", "owner").Name)
 }
 
+func TestLookUp_MarksGuestsAndLeavers(t *testing.T) {
+	f := &fixture{Fixture: storetest.New(t).WithKey()}
+	f.Community = f.NewClosedCommunity()
+	f.PutMember(f.Community, "nameless guest", policy.RoleGuest)
+	f.PutMember(f.Community, "lost", policy.RoleGuest)
+	f.rename("bob", "Bob")
+	f.MustSend("owner", nostr.KindBan, "", storetest.P("bob"))
+	f.MustSend("owner", nostr.KindRelayRemoveMember, "", storetest.P("carol"))
+	f.Exec(`INSERT INTO ingest.leases (community_id, pubkey, until) VALUES ($1, $2, '-infinity')`, storetest.Key("second"))
+	f.Exec(`INSERT INTO ingest.archived_identities (community_id, pubkey, imported, replaced_by)
+VALUES ($1, $2, true, NULL), ($1, $3, false, $4)`,
+		storetest.Key("imported"), storetest.Key("lost"), storetest.Key("nameless guest"))
+	for user, want := range map[string]string{
+		"nameless guest": "guest", "lost": "guest", "bob": "deactivated", "carol": "deactivated",
+		"admin": "", "second": "", "imported": "",
+	} {
+		require.Equal(t, want, f.lookUp("owner", user).Standing, user)
+	}
+	require.Zero(t, f.lookUp("nameless guest", "bob"), "they share no channel")
+}
+
 func TestNames_GoWithTheProfile(t *testing.T) {
 	f := &fixture{Fixture: storetest.New(t)}
 	f.rename("maya", "Maya")

@@ -26,6 +26,12 @@ func membersOf(channel string) string {
 	return `FROM ingest.channel_members m WHERE m.community_id + 0 = @community AND m.channel_id + 0 = ` + channel
 }
 
+// anyActive is true if one of the keys that a query selects is not deactivated.
+func anyActive(keys string) string {
+	return `EXISTS (SELECT FROM (` + keys + ` OFFSET 0) AS k
+        WHERE NOT ` + access.Deactivated("@community", "k.pubkey") + `)`
+}
+
 type channelsArgs struct {
 	pageArgs
 	IDs    []string
@@ -39,14 +45,22 @@ type channelRow struct {
 }
 
 // sqlChannels reads the channels in @ids, or else the reader's own if @joined is true, or else all. Only
-// the last case scans the community's channels, which their quota bounds.
-var sqlChannels = stmt.Query[channelsArgs, channelRow](access.ReaderCTE+`
+// the last case scans the community's channels, which their quota bounds. has_guests reads a channel's members
+// or the community's guests, whichever are fewer.
+var sqlChannels = stmt.Query[channelsArgs, channelRow](access.ReaderCTE+`,
+guests AS MATERIALIZED (
+    SELECT pubkey FROM ingest.community_members WHERE community_id - 0 = @community AND role = 'guest')
 SELECT ch.position, ch.h AS id, ch.name, ch.type, ch.about, ch.topic, ch.visibility = 'private' AS private,
     ch.archived_at IS NOT NULL AS archived, ch.closed OR ch.visibility = 'private' AS closed, ch.restricted
         OR ch.visibility = 'private' AS restricted, coalesce(ch.ttl_seconds, 0) AS ttl,
     `+access.ChannelRole("@community", "ch.id", self)+` AS role,
     `+access.StandsIn("@community", "ch", self)+` AS stands_in,
     coalesce(ch.member_count, (SELECT count(*) `+membersOf("ch.id")+`)) - ch.unlisted_count AS member_count,
+    CASE WHEN @ids::text[] IS NULL AND NOT @joined THEN false
+        WHEN EXISTS (SELECT FROM guests OFFSET ch.member_count)
+        THEN `+anyActive(`SELECT m.pubkey `+membersOf("ch.id")+` AND `+access.Guest("@community", "m.pubkey"))+`
+        ELSE `+anyActive(`SELECT g.pubkey FROM guests g WHERE `+access.InChannel("@community", "ch.id", "g.pubkey"))+`
+    END AS has_guests,
     CASE WHEN ch.type = 'dm' THEN ARRAY(SELECT m.pubkey `+membersOf("ch.id")+`
         ORDER BY m.pubkey) END AS participants
 FROM (
@@ -71,7 +85,8 @@ FROM (
     ORDER BY sorted.position OFFSET 0
 ) AS ch
 WHERE `+access.ReaderAdmitted+` AND `+access.ReadableChannel+`
-ORDER BY ch.position LIMIT @limit`, stmt.Uses("channel_members_order", "channel_members_pubkey"),
+ORDER BY ch.position LIMIT @limit`,
+	stmt.Uses("channel_members_order", "channel_members_pubkey", "community_members_guests"),
 	stmt.ScansCommunity("channels"))
 
 var errCursor = fault.New(fault.Invalid, "cursor must be the value of next in the previous page")

@@ -105,8 +105,7 @@ SELECT n.pubkey, n.role, n.pubkey || convert_to(n.term, 'UTF8') FROM (
     ORDER BY n.term, n.pubkey OFFSET 0
 ) AS n
 WHERE CASE WHEN @members THEN n.role <> '' AND `+listed("n.pubkey")+`
-        ELSE `+access.Admitted("@community", "n.pubkey")+`
-            OR `+access.Lapsed("@community", "n.pubkey")+` AND `+access.Member("@community", "n.pubkey")+` END
+        ELSE NOT `+access.Deactivated("@community", "n.pubkey")+` END
     AND EXISTS (SELECT FROM ingest.events_by_seq(@community, n.seq) AS e
         WHERE `+access.VisibleEvent+` AND `+access.Unexpired("e", "@now")+`)
 ORDER BY n.term, n.pubkey`, stmt.Uses("names_pkey", "channel_members_order", "channel_members_pubkey"))

@@ -798,8 +798,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Returns the name to show for each key that has one
-         * @description A guest gets only the names of keys that share a channel with it, and a token that is limited to channels gets none. Caller: member. Maximum body: 64 KiB.
+         * Returns the name to show for each key that has a name or a standing
+         * @description A guest gets only the keys that share a channel with it, and a token that is limited to channels gets none. Caller: member. Maximum body: 64 KiB.
          */
         post: operations["LookUpNames"];
         delete?: never;
@@ -1550,26 +1550,6 @@ export interface paths {
          * @description Repeating it has no effect. Caller: member. Maximum body: 512 KiB.
          */
         post: operations["FinishTurn"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/api/turns/{turn}/narrow": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Removes channels and repositories from what a running turn can read
-         * @description It never adds any. A harness calls it before the turn reads anything, so that the turn has no more access than the turns that wrote its files. Caller: member. Maximum body: 32 KiB.
-         */
-        post: operations["NarrowTurn"];
         delete?: never;
         options?: never;
         head?: never;
@@ -3670,6 +3650,8 @@ export interface components {
             role?: string;
             /** @description member_count includes unclaimed imported authors. */
             member_count: number;
+            /** @description has_guests is true if a guest of the community can read the channel. */
+            has_guests?: boolean;
             /** @description participants is set only for conversations. */
             participants?: string[];
         };
@@ -4323,6 +4305,8 @@ export interface components {
             uses: number;
             /** @description max_uses is omitted for an unlimited invite. */
             max_uses?: number;
+            /** @description channels holds the IDs of those of the invite's channels that the caller can see. */
+            channels?: string[];
         };
         /** @description InviteCode is the secret of an invite. */
         InviteCode: {
@@ -4340,6 +4324,8 @@ export interface components {
             max_uses?: number;
             /** @description role is member, which is the default, or guest. */
             role?: string;
+            /** @description channels holds the IDs of up to 10 channels that a new guest joins. The caller must be an owner or admin of each, now and when the invite is used. A key that has been in the community before joins none. */
+            channels?: string[];
         };
         /** @description JoinPolicy holds the terms that a user must accept before claiming an invite. */
         JoinPolicy: {
@@ -4480,7 +4466,7 @@ export interface components {
         /** @description Name is the display name of a key. */
         Name: {
             pubkey: string;
-            /** @description name is one line of at most 80 characters. */
+            /** @description name is one line of at most 80 characters. It is empty for a key that has only a standing. */
             name: string;
             /** @description borrowed is true if another person had a similar name first. Clients should then show the end of the key beside the name. */
             borrowed: boolean;
@@ -4488,6 +4474,8 @@ export interface components {
             from_provider: boolean;
             /** @description owner is set for an agent. A hosted agent's profile has no attestation that would name its owner. */
             owner?: string;
+            /** @description standing is guest for a guest of the community, deactivated for a person without access, and otherwise absent. A replaced key has the standing of its replacement. */
+            standing?: string;
         };
         /** @description NameList holds names in no particular order. */
         NameList: {
@@ -5395,6 +5383,8 @@ export interface components {
             template?: string;
             /** @description channels are the IDs of the channels that the credential can read now. */
             channels: string[];
+            /** @description guests are the community's guests in channel, even banned ones. A turn must not receive files from before one of them joined, because the files can hold what that guest may not read. */
+            guests?: string[];
             /** @description conversation identifies the thread, in 32 hex digits. A direct message channel counts as one thread. */
             conversation: string;
             /** @description direct is true in a direct message channel. There, the reply to a top-level prompt starts no thread. */
@@ -5495,13 +5485,6 @@ export interface components {
             /** @description input_tokens and output_tokens are the model's use in the whole turn. */
             input_tokens: number;
             output_tokens: number;
-        };
-        /** @description TurnSources lists what a turn may continue to read. */
-        TurnSources: {
-            /** @description channels are IDs from Turn.Channels. The turn's own channel always remains. */
-            channels?: string[];
-            /** @description repositories are names from Turn.Repositories. The channel of each must be in channels. */
-            repositories?: string[];
         };
         /** @description TurnStatus describes a turn to the readers of its thread. It is also the content of events of kinds 24201 and 44201. It omits the output of tool calls. */
         TurnStatus: {
@@ -5845,7 +5828,6 @@ export type TurnProgress = components['schemas']['TurnProgress'];
 export type TurnRenewal = components['schemas']['TurnRenewal'];
 export type TurnRepository = components['schemas']['TurnRepository'];
 export type TurnResult = components['schemas']['TurnResult'];
-export type TurnSources = components['schemas']['TurnSources'];
 export type TurnStatus = components['schemas']['TurnStatus'];
 export type TurnStep = components['schemas']['TurnStep'];
 export type Unread = components['schemas']['Unread'];
@@ -8068,33 +8050,6 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": components["schemas"]["TurnResult"];
-            };
-        };
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["Empty"];
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    NarrowTurn: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                turn: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["TurnSources"];
             };
         };
         responses: {

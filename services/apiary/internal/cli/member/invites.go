@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/sdk"
@@ -30,13 +31,13 @@ func (c *invitesListCmd) Run(ctx context.Context, env command.Env) error {
 		if err != nil {
 			return err
 		}
-		header := []any{"ID", "ROLE", "USES", "EXPIRES", "CREATED BY"}
+		header := []any{"ID", "ROLE", "USES", "EXPIRES", "CREATED BY", "CHANNELS"}
 		return command.List(env, list.Invites, header, func(i api.Invite) []any {
 			uses := strconv.FormatUint(uint64(i.Uses), 10)
 			if i.MaxUses > 0 {
 				uses += fmt.Sprintf(" of %d", i.MaxUses)
 			}
-			return []any{i.ID, i.Role, uses, tokenTime(i.ExpiresAt), i.CreatedBy}
+			return []any{i.ID, i.Role, uses, tokenTime(i.ExpiresAt), i.CreatedBy, strings.Join(i.Channels, ",")}
 		})
 	})
 }

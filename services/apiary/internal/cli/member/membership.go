@@ -15,15 +15,16 @@ import (
 
 type inviteCmd struct {
 	sendFlags `embed:""`
-	For       command.Duration `help:"How long the code is valid, such as 12h or 7d, at most 30d. Default: 3d." env:"-" placeholder:"TIME"`
-	Uses      *uint32          `help:"Maximum number of users who can join with the code. Default: unlimited." env:"-" placeholder:"N"`
-	Role      string           `help:"Role of the users who join: member, or guest to show them only the channels that they are added to." enum:"member,guest" default:"member" env:"-"`
+	For       command.Duration  `help:"How long the code is valid, such as 12h or 7d, at most 30d. Default: 3d." env:"-" placeholder:"TIME"`
+	Uses      *uint32           `help:"Maximum number of users who can join with the code. Default: unlimited." env:"-" placeholder:"N"`
+	Role      string            `help:"Role of the users who join: member, or guest to show them only the channels that they are added to." enum:"member,guest" default:"member" env:"-"`
+	Channel   []command.Channel `help:"Channels that new guests join, at most 10. You must be an owner or admin of each. Requires --role guest." sep:"none" env:"-"`
 }
 
 // Run prints only the link, so that scripts can capture it.
 func (c *inviteCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "create invite", func(ctx context.Context, relay *sdk.Client) error {
-		request := api.InviteRequest{MaxUses: c.Uses, Role: c.Role}
+		request := api.InviteRequest{MaxUses: c.Uses, Role: c.Role, Channels: command.ChannelIDs(c.Channel)}
 		if c.For > 0 {
 			request.TTLSeconds = new(int64(time.Duration(c.For) / time.Second))
 		}

@@ -155,12 +155,17 @@ var (
 // Load reads channel h and the roles that tx.Actor and target have in it. A missing channel is not
 // an error.
 func Load(ctx context.Context, tx *txn.Tx, h string, target nostr.PubKey) (*Channel, error) {
+	return loadAs(ctx, tx, h, tx.Actor, target)
+}
+
+// loadAs is like Load for an actor who has delegated the command.
+func loadAs(ctx context.Context, tx *txn.Tx, h string, actor, target nostr.PubKey) (*Channel, error) {
 	ch, err := Read(ctx, tx.Reader, h)
 	if err != nil || !ch.Exists {
 		return ch, err
 	}
 	var row rolesRow
-	args := rolesArgs{Community: tx.Community, ChannelID: ch.ID, Actor: tx.Actor, Target: target}
+	args := rolesArgs{Community: tx.Community, ChannelID: ch.ID, Actor: actor, Target: target}
 	err = sqlRoles(args).Scan(ctx, tx.Conn, &row)
 	if !row.Banned {
 		ch.ActorRole = row.ActorRole

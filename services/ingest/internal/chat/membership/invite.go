@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/delegation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -37,12 +38,13 @@ type insertInviteArgs struct {
 	TTL       float64
 	Uses      int
 	MadeBy    string
+	Channels  []int64
 }
 
 var sqlInsertInvite = stmt.Query[insertInviteArgs, time.Time](`
-INSERT INTO ingest.invites (community_id, code_hash, role, created_by, expires_at, max_uses, made_by)
+INSERT INTO ingest.invites (community_id, code_hash, role, created_by, expires_at, max_uses, made_by, channels)
 VALUES (@community, @code_hash, @role, @actor, now() + make_interval(secs => @ttl), nullif(@uses, 0),
-    nullif(@made_by, ''))
+    nullif(@made_by, ''), @channels)
 RETURNING expires_at`)
 
 type checkClaimRow struct {
@@ -73,6 +75,20 @@ WITH used AS (
 INSERT INTO ingest.admissions (community_id, sponsor, pubkey)
 SELECT $1, created_by, $3 FROM used WHERE role <> 'owner'
 ON CONFLICT DO NOTHING`)
+
+type invitedChannelRow struct {
+	H     string
+	Maker nostr.PubKey
+}
+
+// sqlInvitedChannels returns the channels that invite $2 names. It returns none if key $3 has left the community
+// before, because leaving and returning would otherwise undo a removal from a channel.
+var sqlInvitedChannels = stmt.Query3[tenant.ID, []byte, nostr.PubKey, invitedChannelRow](`
+SELECT ch.h, i.created_by AS maker FROM ingest.invites i
+CROSS JOIN unnest(i.channels) AS named (id)
+CROSS JOIN ingest.channels_by_id($1, named.id) AS ch
+WHERE i.community_id = $1 AND i.code_hash = $2 AND NOT EXISTS (
+    SELECT FROM ingest.admissions WHERE community_id = $1 AND sponsor = ` + departed + ` AND pubkey = $3)`)
 
 var sqlPruneInvites = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.invites WHERE ctid = ANY (ARRAY(
@@ -123,9 +139,11 @@ func InviteObject(hash []byte) audit.Object {
 func inviteObject(code string) audit.Object { return InviteObject(policy.HashInviteCode(code)) }
 
 // MintInvite creates an invite to the given role that is valid for ttl and for the given number of
-// uses; 0 means unlimited uses. It can return ErrNotModerator and ErrTooManyInvites.
+// uses; 0 means unlimited uses. Newcomers join the channels with the given IDs. It can return
+// ErrNotModerator, ErrTooManyInvites and the fault of channel.CheckInvited.
 func (s *Store) MintInvite(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, role policy.Role, ttl time.Duration, uses int,
+	channels ...string,
 ) (Invite, error) {
 	invite := Invite{Code: newInviteCode()}
 	_, err := AsModerator(ctx, s.db, community, actor, func(tx *txn.Tx) error {
@@ -136,12 +154,16 @@ func (s *Store) MintInvite(
 		if open >= MaxInvites {
 			return ErrTooManyInvites
 		}
+		keys, err := channel.CheckInvited(ctx, tx, channels)
+		if err != nil {
+			return err
+		}
 		args := insertInviteArgs{
 			Community: community, CodeHash: policy.HashInviteCode(invite.Code), Role: role, Actor: actor,
-			TTL: ttl.Seconds(), Uses: uses,
+			TTL: ttl.Seconds(), Uses: uses, Channels: keys,
 			MadeBy: tx.Origin.Session(),
 		}
-		err := sqlInsertInvite(args).Scan(ctx, tx.Conn, &invite.ExpiresAt)
+		err = sqlInsertInvite(args).Scan(ctx, tx.Conn, &invite.ExpiresAt)
 		if err != nil {
 			return err
 		}
@@ -252,7 +274,19 @@ func (s *Store) claim(ctx context.Context, tx *txn.Tx, code, receipt string) (po
 	if _, err := sqlUseInvite(tx.Community, policy.HashInviteCode(code), tx.Actor).Exec(ctx, tx.Conn); err != nil {
 		return "", fmt.Errorf("use invite: %w", err)
 	}
-	return role, Admit(ctx, tx, tx.Actor, role)
+	if err := Admit(ctx, tx, tx.Actor, role); err != nil {
+		return "", err
+	}
+	channels, err := sqlInvitedChannels(tx.Community, policy.HashInviteCode(code), tx.Actor).All(ctx, tx.Conn)
+	if err != nil {
+		return "", fmt.Errorf("read the invite's channels: %w", err)
+	}
+	for _, ch := range channels {
+		if err := channel.JoinInvited(ctx, tx, ch.H, ch.Maker); err != nil {
+			return "", err
+		}
+	}
+	return role, nil
 }
 
 // deleteInvitesBy deletes a former moderator's invites, so that they do not become valid again

@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -21,9 +22,11 @@ const inviteIDBytes = 8
 // Both statements scan at most MaxInvites rows. They leave out an operator's invite for a new owner, so
 // that an admin cannot obstruct it.
 
-var sqlListInvites = stmt.Query2[tenant.ID, int, api.Invite](`
+var sqlListInvites = stmt.Query3[tenant.ID, int, nostr.PubKey, api.Invite](`
 SELECT encode(substr(i.code_hash, 1, $2), 'hex') AS id, i.role, i.created_by,
-    floor(extract(epoch FROM i.expires_at))::bigint AS expires_at, i.uses, coalesce(i.max_uses, 0) AS max_uses
+    floor(extract(epoch FROM i.expires_at))::bigint AS expires_at, i.uses, coalesce(i.max_uses, 0) AS max_uses,
+    (SELECT array_agg(ch.h ORDER BY ch.h) FROM unnest(i.channels) AS named (id)
+        CROSS JOIN ingest.channels_by_id($1, named.id) AS ch WHERE `+access.SeesChannel("$1", "ch", "$3")+`) AS channels
 FROM ingest.invites i
 WHERE i.community_id = $1 AND public.whole_community(i.community_id) AND i.role <> 'owner' AND i.expires_at > now()
     AND coalesce(i.uses < i.max_uses, true)
@@ -45,7 +48,7 @@ func (s *Store) ListInvites(ctx context.Context, c httpapi.Caller, _ api.Empty) 
 		if err != nil {
 			return err
 		}
-		list.Invites, err = sqlListInvites(r.Community, inviteIDBytes).All(ctx, r.Conn)
+		list.Invites, err = sqlListInvites(r.Community, inviteIDBytes, r.Actor).All(ctx, r.Conn)
 		return err
 	})
 	return list, err

@@ -57,7 +57,7 @@ func (s *Store) createInvite(ctx context.Context, c httpapi.Caller, in api.Invit
 		uses = int(*in.MaxUses)
 	}
 	role := cmp.Or(policy.Role(in.Role), policy.RoleMember)
-	invite, err := s.MintInvite(ctx, c.Community, c.PubKey, role, ttl, uses)
+	invite, err := s.MintInvite(ctx, c.Community, c.PubKey, role, ttl, uses, in.Channels...)
 	if errors.Is(err, ErrNotModerator) { // the text is that of Buzz
 		err = fault.New(fault.Restricted, "only relay owners and admins can create invites").WithCode(ErrNotModerator.Code)
 	}

@@ -33,8 +33,9 @@ type Join struct {
 
 func (s *Store) joinHandler() command.Handler[*Join] {
 	return command.Handler[*Join]{
-		Kind:  nostr.KindRelayJoinRequest,
-		Rules: policy.CommandRules{NeedsKey: true, AllowNonMembers: true, EmitBytes: policy.MemberEmitBytes},
+		Kind: nostr.KindRelayJoinRequest,
+		// The second half of the budget is for the channels that the invite names.
+		Rules: policy.CommandRules{NeedsKey: true, AllowNonMembers: true, EmitBytes: 2 * policy.MemberEmitBytes},
 		Parse: parseJoin,
 		Execute: func(ctx context.Context, tx *txn.Tx, j *Join) (policy.Verdict, error) {
 			_, err := s.claim(ctx, tx, j.Code, j.Receipt)

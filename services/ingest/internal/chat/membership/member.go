@@ -52,6 +52,12 @@ SELECT pubkey FROM ingest.agents WHERE owner = $2 AND community_id = $1 AND prov
 var sqlRecordAdmission = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 INSERT INTO ingest.admissions (community_id, sponsor, pubkey) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`)
 
+// departed is the sponsor of the row in ingest.admissions that marks a former member.
+const departed = `decode(repeat('00', 32), 'hex')`
+
+var sqlRecordDeparture = stmt.Exec2[tenant.ID, nostr.PubKey](`
+INSERT INTO ingest.admissions (community_id, sponsor, pubkey) VALUES ($1, ` + departed + `, $2) ON CONFLICT DO NOTHING`)
+
 // A key keeps its role while its lease has ended, and while it is banned.
 var sqlModerates = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
 SELECT ` + access.ModeratorRole(access.RoleOf("$1", "$2")) + ` AND NOT ` + access.Banned("$1", "$2"))
@@ -211,6 +217,9 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 		return fmt.Errorf("remove member: %w", err)
 	}
 	if wasMember {
+		if err := tx.Run(ctx, "record departure", sqlRecordDeparture(tx.Community, pubkey)); err != nil {
+			return err
+		}
 		emitRemoved(tx, pubkey)
 		if err := updateList(ctx, tx, changed); err != nil {
 			return err

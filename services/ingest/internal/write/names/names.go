@@ -53,16 +53,22 @@ type shownArgs struct {
 	Channels  []string
 }
 
-// sqlShown returns the names of keys @keys whose profiles user @actor can read. Unless @channels is
-// NULL, they must be members of one of those channels, or have written there recently.
+// sqlShown returns the names and standings of keys @keys whose profiles user @actor can read. Unless
+// @channels is NULL, they must be members of one of those channels, or have written there recently. A key
+// without a name keeps its standing, so that a guest cannot shed the mark.
 var sqlShown = stmt.Query[shownArgs, api.Name](`
-SELECT n.pubkey, n.name, n.borrowed, n.from_provider,
+SELECT q.pubkey, coalesce(n.name, '') AS name, n.borrowed IS TRUE AS borrowed,
+    n.from_provider IS TRUE AS from_provider, s.standing,
     (SELECT a.owner FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = q.pubkey
         AND NOT a.provisional)
 FROM unnest(@keys::bytea[]) AS q (pubkey)
-CROSS JOIN LATERAL (SELECT * FROM ingest.shown_names n WHERE n.community_id = @community
-    AND n.pubkey = q.pubkey OFFSET 0) AS n
-WHERE `+access.Admitted("@community", "@actor")+`
+LEFT JOIN LATERAL (SELECT * FROM ingest.shown_names n WHERE n.community_id = @community
+    AND n.pubkey = q.pubkey OFFSET 0) AS n ON true
+CROSS JOIN LATERAL (SELECT `+access.CurrentKey("@community", "q.pubkey")+` AS pubkey OFFSET 0) AS person
+CROSS JOIN LATERAL (SELECT CASE WHEN NOT `+access.Deactivated("@community", "person.pubkey")+`
+        THEN CASE WHEN `+access.Guest("@community", "person.pubkey")+` THEN 'guest' ELSE '' END
+    WHEN `+access.Retired("@community", "person.pubkey")+` THEN '' ELSE 'deactivated' END AS standing OFFSET 0) AS s
+WHERE (n.name IS NOT NULL OR s.standing <> '') AND `+access.Admitted("@community", "@actor")+`
     AND (q.pubkey = @actor OR NOT `+access.Guest("@community", "@actor")+`
         OR `+access.SharesChannel("@community", "@actor", "q.pubkey")+`)
     AND (@channels::text[] IS NULL OR q.pubkey = @actor OR EXISTS (
