@@ -75,7 +75,8 @@ test("two moderators replace a key, and the channel is told", async ({ owner, ne
   await expect(thief.getByTitle("Account")).toContainText("CarolOnline");
   const successor = new Client(owner.origin);
   const page = await openAs(await newPage(), successor);
-  await button(page, "I lost my previous key").click();
+  await link(page, "I lost my key").click();
+  await button(page, "Get a recovery code").click();
   const code = await field(page, "Recovery code").inputValue();
 
   const screen = await openAs(await newPage(), admin);
@@ -93,7 +94,6 @@ test("two moderators replace a key, and the channel is told", async ({ owner, ne
   await successor.publish(Kind.Metadata, {}, JSON.stringify({ name: "Carol Reed" }));
   await expect(button(screen, "Manage Carol Reed")).toBeVisible();
   await expect(button(screen, "Manage Carol")).toBeHidden();
-  await button(page, "Try again").click();
   await link(page, "plans").click();
   await expect(message(page, "replaced the key")).toContainText(/ of Carol .*Carol Reed/);
   await expect(message(page, "before the loss")).toContainText("Carol Reed");

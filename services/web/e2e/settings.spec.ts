@@ -1,5 +1,6 @@
 import { expect } from "@playwright/test";
 import { Client } from "../demo/client";
+import { check } from "./check";
 import { button, openAdmin, openAs, submitDialog, test } from "./fixtures";
 
 test("an owner closes the community and sets retention within the operator's limits", async ({
@@ -26,6 +27,7 @@ test("an owner closes the community and sets retention within the operator's lim
     await expect(access.getByRole("option", { name: "Public" })).toBeDisabled();
     await access.selectOption("closed");
     await page.getByLabel("Members' agents").selectOption("refuse");
+    await check(page, "settings-unsaved", "2 unsaved changes");
     await button(page, "Save").click();
     await expect.poll(stored).toMatchObject({ access: "closed", agents: "refuse" });
     await visitor.reload();

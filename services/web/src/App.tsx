@@ -11,6 +11,7 @@ import { Workspace } from "./workspace/Workspace";
 
 const ApproveAssistant = lazy(() => import("./account/ApproveAssistant"));
 const ApproveDevice = lazy(() => import("./account/ApproveDevice"));
+const Recovery = lazy(() => import("./account/Recovery"));
 const Operator = lazy(() => import("./operator/Operator"), { preload: false });
 
 /** signingIn is set if the user has just returned from their company's provider. */
@@ -26,6 +27,9 @@ function Screen({ community }: { community: Community | null }) {
   const [invited, invite] = useRoute("/invite/:code");
   const [approving] = useRoute("/device");
   const [consenting] = useRoute("/authorize/*");
+  const [lost] = useRoute("/recover");
+  const recovering = useSession((session) => session.recovering);
+  if (community && (lost || recovering)) return <Recovery />;
   if (!signedIn && pairing) return <PairingPage />;
   if (!signedIn) {
     const screen = <SignIn community={community} invited={invited} />;

@@ -1,4 +1,4 @@
-import { Anchor, Button, Checkbox, ScrollArea } from "@mantine/core";
+import { Anchor, Button, Checkbox, Divider, ScrollArea, Text } from "@mantine/core";
 import type { PropsWithChildren } from "react";
 import useSWRImmutable from "swr/immutable";
 import { Link } from "wouter";
@@ -11,6 +11,7 @@ import { describeError } from "../ui/format";
 import { Heading, Welcome } from "../ui/layout";
 import { Markdown } from "../ui/Markdown";
 import { Async, Loading } from "../ui/states";
+import { LostKeyButton } from "./LostKey";
 
 async function acceptPolicy(code: string, policy: JoinPolicy): Promise<string> {
   const { receipt } = await api("POST /api/invites/accept-policy", {
@@ -42,6 +43,7 @@ export function IfInviteWorks({ code, children }: PropsWithChildren<{ code: stri
       <Button component={Link} to="/" variant="default">
         Sign in instead
       </Button>
+      <LostKeyButton />
     </Welcome>
   );
 }
@@ -70,6 +72,11 @@ export function Join({ code }: { code: string }) {
           </Form>
         )}
       </Async>
+      <Divider label="Have you been here before?" />
+      <Text c="dimmed" ta="center">
+        Accepting with a new key makes a second account, without your channels and messages.
+      </Text>
+      <LostKeyButton />
       <Anchor component={Link} to="/" size="sm" ta="center">
         Not now
       </Anchor>

@@ -13,12 +13,13 @@ import { Loading } from "../ui/states";
 import { CompanyButton } from "./CompanySignIn";
 import { useSignInInfo } from "./company";
 import { KeyBackup } from "./KeyBackup";
+import { LostKeyButton } from "./LostKey";
 
 /** The sign-in screen. community is null on an operator host, where new keys are useless. */
 export function SignIn({ community, invited }: { community: Community | null; invited: boolean }) {
   const communityName = useCommunityName();
   const unnamed = useIsUnnamed();
-  const [account, setAccount] = useState<{ name: string; secret: string }>();
+  const [name, setName] = useState<string>();
   if (!community) {
     return (
       <Welcome title="Apiary operator" subtitle="Sign in with one of this relay's operator keys.">
@@ -26,21 +27,7 @@ export function SignIn({ community, invited }: { community: Community | null; in
       </Welcome>
     );
   }
-  if (account) {
-    const enter = (backedUp: boolean) =>
-      signIn({ type: "key", secret: account.secret }, { name: account.name, backedUp });
-    return (
-      <Welcome title="Back up your key" subtitle="It takes the place of a password.">
-        <Form submit="Continue" onSubmit={() => enter(true)}>
-          <KeyBackup secret={account.secret} />
-          <Checkbox required label="I have saved my key" />
-        </Form>
-        <ActionButton size="sm" action={() => enter(false)}>
-          Do this later, from the account menu
-        </ActionButton>
-      </Welcome>
-    );
-  }
+  if (name !== undefined) return <NewKey name={name} />;
   return (
     <Welcome
       title={
@@ -48,15 +35,33 @@ export function SignIn({ community, invited }: { community: Community | null; in
       }
       subtitle={community.description || "A workspace for your team and its agents."}
     >
-      <NewAccount
-        invited={invited}
-        onCreate={(name) => setAccount({ name, secret: bytesToHex(generateSecretKey()) })}
-      />
+      <NewAccount invited={invited} onCreate={setName} />
       <Divider label="or sign in with" />
       <ExistingAccount />
       <Button variant="default" mt={-6} leftSection={<QrCode />} onClick={() => openPairing()}>
         Another device
       </Button>
+      <LostKeyButton />
+    </Welcome>
+  );
+}
+
+/** Creates a key, offers a backup and signs in. recovering is set if the key is to replace a lost one. */
+export function NewKey({ name, recovering }: { name: string; recovering?: boolean }) {
+  const [secret] = useState(() => bytesToHex(generateSecretKey()));
+  const enter = (backedUp: boolean) => signIn({ type: "key", secret }, { name, backedUp, recovering });
+  return (
+    <Welcome
+      title={`Back up your ${recovering ? "new key" : "key"}`}
+      subtitle="It takes the place of a password."
+    >
+      <Form submit="Continue" onSubmit={() => enter(true)}>
+        <KeyBackup secret={secret} name={name} />
+        <Checkbox required label="I have saved my key" />
+      </Form>
+      <ActionButton size="sm" action={() => enter(false)}>
+        Do this later, from the account menu
+      </ActionButton>
     </Welcome>
   );
 }
@@ -114,13 +119,14 @@ function SignInAgain() {
   );
 }
 
-function openCredentials() {
+export function openCredentials() {
   openForm({
     title: "Sign in",
     body: (
       <TextInput
         name="credentials"
         type="password"
+        autoComplete="current-password"
         label="Secret key or bunker URL"
         description="A key stays in this browser and is never sent to the relay."
         placeholder="nsec1… or bunker://…"

@@ -7,14 +7,22 @@ import { upload } from "../relay/media";
 import { me } from "../relay/session";
 import { describeStatus, useAgentStatus, useOwner } from "../state/agents";
 import { changeChannel, channelPath } from "../state/channels";
-import { currentKey, saveProfile, useIsGuest, usePeople, useProfile, useRole } from "../state/people";
+import {
+  currentKey,
+  saveProfile,
+  useCurrentStanding,
+  useIsGuest,
+  usePeople,
+  useProfile,
+  useRole,
+} from "../state/people";
 import { usePresence } from "../state/presence";
 import { useStatus } from "../state/status";
 import { ActionButton, CopyField, openDialog, openForm } from "../ui/actions";
 import { describeUntil, StatusLine } from "../ui/emoji";
 import { humanize } from "../ui/format";
 import { Avatar, Person } from "../ui/people";
-import { RecoveryCode } from "./OwnKey";
+import { LostKeyButton } from "./LostKey";
 
 export function openEditProfile() {
   const profile = usePeople.getState().profiles[me()];
@@ -26,7 +34,7 @@ export function openEditProfile() {
         <TextInput
           name="name"
           label="Name"
-          defaultValue={profile?.shown?.name ?? profile?.name}
+          defaultValue={profile?.shown?.name || (profile?.event && profile.name)}
           readOnly={profile?.shown?.from_provider}
           description={profile?.shown?.from_provider && "Your name comes from your company account."}
           maxLength={80}
@@ -67,7 +75,11 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
   // An agent without presence may be hosted, and at work for other people.
   const absence = owner ? agentStatus && describeStatus(agentStatus) : "Offline";
   const presence = imported ? "Imported author" : online ? "Online" : absence;
-  const status = [owner && "Agent", role && humanize(role), presence].filter(Boolean).join(" · ");
+  useCurrentStanding([pubkey]);
+  const hasLeft = shown?.standing === "deactivated";
+  const status = [owner && "Agent", humanize(shown?.standing ?? role ?? ""), !hasLeft && presence]
+    .filter(Boolean)
+    .join(" · ");
   const isGuest = useIsGuest();
   const openConversation = async () => {
     navigate(channelPath(await changeChannel(Kind.OpenConversation, ["p", pubkey])));
@@ -105,8 +117,8 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
         </Group>
       )}
       <CopyField label="Public key" value={npubEncode(pubkey)} />
-      {pubkey === me() && !role && !isGuest && <RecoveryCode />}
-      {pubkey !== me() && pubkey !== relayKey && !isGuest && !imported && (
+      {pubkey === me() && (shown?.borrowed || (!role && !isGuest)) && <LostKeyButton />}
+      {pubkey !== me() && pubkey !== relayKey && !isGuest && !imported && !hasLeft && (
         <ActionButton size="sm" variant="filled" action={openConversation}>
           Send a message
         </ActionButton>

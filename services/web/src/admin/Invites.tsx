@@ -1,11 +1,16 @@
-import { Button, NativeSelect, Text, TextInput } from "@mantine/core";
+import { Button, MultiSelect, NativeSelect, Text, TextInput } from "@mantine/core";
 import { MailOpen } from "lucide-react";
+import { useState } from "react";
+import { ChannelLabel } from "../chat/ChannelLabel";
 import { api, reload, useApi } from "../relay/http";
 import type { Invite } from "../relay/schema";
+import { useChannels } from "../state/channels";
+import { isManager } from "../state/people";
 import { CopyField, openDialog, openForm } from "../ui/actions";
 import { formatDateTime, formatNumber, humanize } from "../ui/format";
 import { DataTable } from "../ui/layout";
 import { Person } from "../ui/people";
+import { Series } from "../ui/Series";
 import { Async, Empty } from "../ui/states";
 import { durations } from "./durations";
 
@@ -34,7 +39,17 @@ export function Invites() {
           rowKey={({ id }) => id}
           columns={{
             "Created by": ({ created_by }) => <Person pubkey={created_by} />,
-            Role: ({ role }) => humanize(role),
+            Role: ({ role, channels = [] }) => (
+              <span>
+                {humanize(role)}
+                {channels.length > 0 && " in "}
+                <Series>
+                  {channels.map((id) => (
+                    <ChannelLabel key={id} id={id} />
+                  ))}
+                </Series>
+              </span>
+            ),
             Uses: ({ uses, max_uses }) =>
               `${formatNumber(uses)} of ${max_uses ? formatNumber(max_uses) : "unlimited"}`,
             Expires: ({ expires_at }) => formatDateTime(expires_at),
@@ -60,12 +75,46 @@ function confirmRevoke({ id }: Invite) {
   });
 }
 
+/** The relay's limit on the channels of an invite. */
+const maxChannels = 10;
+
+function RoleFields() {
+  const [role, setRole] = useState("member");
+  const managed = (useChannels().data ?? []).filter(
+    (channel) => isManager(channel.role) && channel.type !== "direct" && !channel.archived,
+  );
+  return (
+    <>
+      <NativeSelect
+        name="role"
+        label="Role"
+        data={inviteRoles}
+        onChange={({ target }) => setRole(target.value)}
+      />
+      {role === "guest" && (
+        <MultiSelect
+          name="channels"
+          label="Channels"
+          description="Anyone with the link joins these, and reads their history. Choose from the channels in which you are an owner or admin."
+          placeholder="Search by name"
+          nothingFoundMessage="No matches"
+          data={managed.map(({ id, name }) => ({ value: id, label: `#${name}` }))}
+          maxValues={maxChannels}
+          maxDropdownHeight={120} // leaves the submit button uncovered
+          searchable
+          hidePickedOptions
+        />
+      )}
+    </>
+  );
+}
+
 export function openInvite() {
   openForm({
     title: "Invite people",
     body: (
       <>
-        <NativeSelect name="role" label="Role" data={inviteRoles} />
+        <RoleFields />
         <NativeSelect name="seconds" label="Expires after" data={durations} defaultValue="604800" />
         <TextInput name="uses" type="number" min={1} label="Maximum uses" placeholder="No limit" />
       </>
@@ -75,6 +124,7 @@ export function openInvite() {
       const invite = await api("POST /api/invites", {
         body: {
           role: field("role"),
+          channels: field("channels").split(",").filter(Boolean),
           ttl_secs: Number(field("seconds")),
           max_uses: Number(field("uses")) || undefined,
         },

@@ -15,6 +15,7 @@ import { Kind, now } from "../relay/events";
 import { useApi } from "../relay/http";
 import { publish } from "../relay/socket";
 import { useOwner } from "../state/agents";
+import { useCommunity } from "../state/community";
 import { useList } from "../state/lists";
 import { tellApart } from "../state/namesakes";
 import {
@@ -130,6 +131,7 @@ function MemberMenu({ person }: { person: Profile }) {
   const role = usePeople((people) => people.roles[person.pubkey]);
   const isOwner = useMyRole() === "owner";
   const allowsTakeover = useApi("GET /api/settings").data?.allow_takeover;
+  const isClosed = useCommunity().data?.limitation?.restricted_writes;
   if (role === "owner" || (role === "admin" && !isOwner)) return null;
   const assignable = isOwner ? ["admin", "member", "guest"] : ["member", "guest"];
   const assign = (nextRole: string) =>
@@ -153,10 +155,12 @@ function MemberMenu({ person }: { person: Profile }) {
         <Menu.Item onClick={() => openTimeout(person)}>Time out</Menu.Item>
         <Menu.Item onClick={() => openReplaceKey(person)}>Replace key</Menu.Item>
         {allowsTakeover && <Menu.Item onClick={() => openTakeOver(person)}>Take over</Menu.Item>}
-        {role && <Menu.Item onClick={() => confirmRemove(person)}>Remove</Menu.Item>}
-        <Menu.Item data-tone="bad" onClick={() => confirmBan(person)}>
-          Ban
-        </Menu.Item>
+        {role && !isClosed && <Menu.Item onClick={() => confirmRemove(person)}>Remove</Menu.Item>}
+        {!isClosed && (
+          <Menu.Item data-tone="bad" onClick={() => confirmBan(person)}>
+            Ban
+          </Menu.Item>
+        )}
         <Menu.Item data-tone="bad" onClick={() => openOffboard(person.pubkey, person.name)}>
           Offboard
         </Menu.Item>

@@ -35,7 +35,7 @@ function CodeFields() {
       <TextInput
         name="code"
         label="Recovery code"
-        description="They get it in the app with their new key. Leave it empty if they use company sign-in, which will give them a new key."
+        description="They get it under “I lost my key” on the sign-in screen. Leave it empty if they use company sign-in, which will give them a new key."
         autoComplete="off"
         data-autofocus
         onChange={({ target }) => setSuccessor(keyOfCode(target.value.trim()))}

@@ -7,7 +7,7 @@ import { parseObject } from "../relay/events";
 import { query } from "../relay/http";
 import { useProfiles } from "../state/people";
 import { humanize, showInvisible } from "../ui/format";
-import { AgentBadge, Name } from "../ui/people";
+import { Name, PersonBadge } from "../ui/people";
 
 export interface AgentRequest {
   agent: string;
@@ -33,7 +33,7 @@ export function ToolCall(request: AgentRequest) {
     <>
       <div>
         <Text component="div">
-          <Name pubkey={agent} /> <AgentBadge pubkey={agent} /> asks for approval: <b>{toolName(request)}</b>
+          <Name pubkey={agent} /> <PersonBadge pubkey={agent} /> asks for approval: <b>{toolName(request)}</b>
         </Text>
         <Cause {...request} />
       </div>

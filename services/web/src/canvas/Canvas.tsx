@@ -1,23 +1,28 @@
 import "./canvas.css";
-import { Button, Text } from "@mantine/core";
+import { Button, Group, Text } from "@mantine/core";
+import { modals } from "@mantine/modals";
 import { Lock, NotebookText } from "lucide-react";
 import { useEffect, useRef, useState } from "react";
 import { Link } from "wouter";
+import { Audience } from "../chat/Audience";
 import { useChannelLabel } from "../chat/ChannelLabel";
 import { RichText } from "../chat/RichText";
 import { maxTextLength, TextEditor } from "../chat/TextEditor";
 import { emptyDraft, useDraft } from "../chat/useDraft";
 import { codeOf } from "../relay/errors";
-import { type Event, Kind, now, oldestFirst } from "../relay/events";
+import { authorOf, type Event, Kind, now, oldestFirst } from "../relay/events";
 import { nonceTag, query } from "../relay/http";
 import { sign } from "../relay/session";
 import { submit, subscribe } from "../relay/socket";
 import { type Channel, channelPath, ensureJoined, useChannel, useChannelLoading } from "../state/channels";
-import { openForm, showError, showWarning } from "../ui/actions";
+import { ActionButton, openDialog, showError, showWarning } from "../ui/actions";
 import { formatDateTime } from "../ui/format";
 import { Page } from "../ui/layout";
-import { Name } from "../ui/people";
+import { Name, PersonBadge } from "../ui/people";
 import { Empty, Loading } from "../ui/states";
+import { confirmDiscard } from "../ui/useUnsavedGuard";
+import { TaskText } from "./TaskText";
+import { Versions } from "./Versions";
 
 const newer = (shown: Event | null | undefined, event: Event) =>
   shown && oldestFirst(shown, event) > 0 ? shown : event;
@@ -59,15 +64,34 @@ function Document({ channel }: { channel: Channel }) {
   const label = useChannelLabel(channel.id);
   const [draft, update] = useDraft(`canvas:${channel.id}`);
   const [busy, setBusy] = useState(false);
+  const [picked, setPicked] = useState<Event>();
   const version = canvas?.id ?? "none";
   const outdated = draft.base !== version;
   const close = () => update(() => emptyDraft);
 
-  const replace = async () => {
+  const store = async (text: string) => {
+    await ensureJoined(channel).catch(console.warn); // most open channels also accept non-members' events
     const tags = [["h", channel.id], ["expected-revision", version], nonceTag()];
-    const saved = await sign(Kind.Canvas, tags, draft.text, Math.max(now(), (canvas?.created_at ?? 0) + 1));
+    const saved = await sign(Kind.Canvas, tags, text, Math.max(now(), (canvas?.created_at ?? 0) + 1));
     await submit(saved);
     setCanvas((shown) => newer(shown, saved));
+    return saved;
+  };
+  const storeWithoutDraft = (text: string) =>
+    store(text).catch(async (error) => {
+      if (codeOf(error) !== "stale_version") throw error;
+      await reload();
+      throw new Error("Someone has just changed the canvas. Check it, and try again.");
+    });
+  const openVersions = () => {
+    const pick = (chosen: Event) => {
+      setPicked(chosen.id === version ? undefined : chosen);
+      modals.closeAll();
+    };
+    openDialog("Versions", <Versions channel={channel.id} onPick={pick} />);
+  };
+  const replace = async () => {
+    const saved = await store(draft.text);
     // The user may have typed more in the meantime.
     update(({ text }) => (text === saved.content ? emptyDraft : { base: saved.id }));
   };
@@ -80,20 +104,10 @@ function Document({ channel }: { channel: Channel }) {
     if (busy) return;
     if (draft.text.length > maxTextLength) return showError("This canvas is too long.");
     setBusy(true);
-    await ensureJoined(channel).catch(console.warn); // most open channels also accept non-members' events
     await replace().catch(explain);
     setBusy(false);
   };
-  const cancel = () => {
-    if (draft.text === (canvas?.content ?? "")) return close();
-    openForm({
-      title: "Discard your changes?",
-      body: "They have not been saved.",
-      submit: "Discard",
-      destructive: true,
-      onSubmit: close,
-    });
-  };
+  const cancel = () => (draft.text === (canvas?.content ?? "") ? close() : confirmDiscard(close));
 
   const editor = draft.base && (
     <TextEditor
@@ -124,46 +138,90 @@ function Document({ channel }: { channel: Channel }) {
       <Button component={Link} to={channelPath(channel.id)} size="xs" variant="default">
         Messages
       </Button>
-      {canvas !== undefined && !editor && !channel.archived && (
+      {canvas !== undefined && !editor && !picked && !channel.archived && (
         <Button size="xs" onClick={() => update(() => ({ text: canvas?.content ?? "", base: version }))}>
           Edit canvas
         </Button>
       )}
     </>
   );
+  if (picked) {
+    const back = () => setPicked(undefined);
+    return (
+      <Page title="Canvas" subtitle={label} actions={actions}>
+        <div className="canvas">
+          <Group gap="xs">
+            <Text fw={600} mr="auto">
+              This is an earlier version.
+            </Text>
+            <Button size="xs" variant="default" onClick={back}>
+              Show current
+            </Button>
+            {!channel.archived && (
+              <ActionButton variant="filled" action={() => storeWithoutDraft(picked.content).then(back)}>
+                Restore
+              </ActionButton>
+            )}
+          </Group>
+          <Version canvas={picked} onVersions={openVersions} />
+        </div>
+      </Page>
+    );
+  }
   return (
     <Page title="Canvas" subtitle={label} actions={actions}>
       {canvas === undefined ? (
         <Loading />
       ) : (
         <div className="canvas">
+          {editor && <Audience channel={channel} />}
           {editor}
           {editor && canvas && outdated && !busy && (
             <Text role="alert" data-tone="warn">
               <Name pubkey={canvas.pubkey} /> saved the version below while you were editing.
             </Text>
           )}
-          {(!editor || (outdated && !busy)) && <Version canvas={canvas} />}
+          {(!editor || (outdated && !busy)) && (
+            <Version
+              canvas={canvas}
+              save={editor || channel.archived ? undefined : storeWithoutDraft}
+              onVersions={openVersions}
+            />
+          )}
         </div>
       )}
     </Page>
   );
 }
 
-function Version({ canvas }: { canvas: Event | null }) {
-  if (!canvas?.content) {
-    return (
-      <Empty icon={NotebookText} title="This canvas is empty">
-        Keep the channel's notes, links and decisions here. Everyone in the channel can edit them.
-      </Empty>
-    );
-  }
+interface VersionProps {
+  canvas: Event | null;
+  /** Saves the text after a task was ticked. Without it, the tasks are read-only. */
+  save?(text: string): Promise<unknown>;
+  onVersions(): void;
+}
+
+function Version({ canvas, save, onVersions }: VersionProps) {
+  const empty = (
+    <Empty icon={NotebookText} title="This canvas is empty">
+      Keep the channel's notes, links and decisions here. Everyone in the channel can edit them.
+    </Empty>
+  );
+  if (!canvas) return empty;
+  const text = canvas.content;
+  const body = save ? <TaskText text={text} save={save} /> : <RichText text={text} />;
   return (
-    <div className="card">
-      <RichText text={canvas.content} />
-      <Text size="xs" c="dimmed" mt="lg">
-        Last edited by <Name pubkey={canvas.pubkey} /> on {formatDateTime(canvas.created_at)}
-      </Text>
-    </div>
+    <>
+      <Group gap="xs" justify="space-between" wrap="nowrap">
+        <Text size="xs" c="dimmed">
+          {text.trim() ? "Edited" : "Emptied"} by <Name pubkey={authorOf(canvas)} />{" "}
+          <PersonBadge pubkey={authorOf(canvas)} /> on {formatDateTime(canvas.created_at)}
+        </Text>
+        <Button size="xs" variant="default" flex="none" onClick={onVersions}>
+          Versions
+        </Button>
+      </Group>
+      <div className="card">{text.trim() ? body : empty}</div>
+    </>
   );
 }

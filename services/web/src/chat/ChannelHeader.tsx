@@ -10,6 +10,7 @@ import { ActionButton, IconButton, quietButton, showError } from "../ui/actions"
 import { describeStatus } from "../ui/emoji";
 import { plural } from "../ui/format";
 import { Header } from "../ui/layout";
+import { StandingBadge } from "../ui/people";
 import { Status } from "../ui/states";
 import { ChannelIcon } from "./ChannelLabel";
 import { openChannelMembers } from "./ChannelMembers";
@@ -35,6 +36,11 @@ function ChannelActions({ channel }: { channel: Channel }) {
   return (
     <>
       {channel.archived && <Status tone="warn">Archived</Status>}
+      {channel.peers.length === 1 ? (
+        <StandingBadge pubkey={channel.peers[0] ?? ""} />
+      ) : (
+        channel.hasGuests && <Status tone="warn">Guests</Status>
+      )}
       {!channel.joined && !channel.archived && !channel.closed && (
         <ActionButton variant="filled" action={() => ensureJoined(channel)}>
           Join channel

@@ -59,7 +59,9 @@ function ChannelMembers({ id }: { id: string }) {
           <Group component="li" key={person.pubkey} justify="space-between" wrap="nowrap" mih={28}>
             <Person pubkey={person.pubkey} name={person.name} />
             <Group gap="xs" flex="none">
-              {person.role !== "member" && editable && <Status>{humanize(person.role ?? "")}</Status>}
+              {person.role !== "member" && person.role !== person.shown?.standing && editable && (
+                <Status>{humanize(person.role ?? "")}</Status>
+              )}
               {editable && isManager(role) && !isLastOwner(person) && (
                 <MemberMenu channel={channel} person={person} isOwner={role === "owner"} />
               )}

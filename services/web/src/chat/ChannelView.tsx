@@ -8,16 +8,22 @@ import { AgentWork } from "../agents";
 import { useKnowsAgent, watchActivity, watchTurns } from "../state/activity";
 import { type Channel, channelPath, useChannel, useChannelLoading } from "../state/channels";
 import { watch } from "../state/messages";
+import type { Order } from "../state/ranking";
 import { setFollowing, useFollows } from "../state/unread";
 import { IconButton, quietButton } from "../ui/actions";
 import { Boundary } from "../ui/Boundary";
 import { Header } from "../ui/layout";
+import { lazy } from "../ui/lazy";
 import { Empty, Loading } from "../ui/states";
+import { Audience } from "./Audience";
 import { ChannelHeader } from "./ChannelHeader";
 import { ChannelLabel } from "./ChannelLabel";
 import { Composer } from "./Composer";
+import { ForumTabs } from "./ForumPost";
 import { MessageList } from "./MessageList";
 import { useTypeAnywhere } from "./useTypeAnywhere";
+
+const RankedPosts = lazy(() => import("./RankedPosts"));
 
 interface ChannelViewProps {
   id: string;
@@ -36,6 +42,10 @@ export function ChannelView({ id, thread, message }: ChannelViewProps) {
   const hasTurns = (useKnowsAgent() || Boolean(thread)) && available;
   useEffect(() => (hasTurns ? watchTurns(id) : undefined), [hasTurns, id]);
   useTypeAnywhere();
+  const [ranking, setRanking] = useState<Order>();
+  useEffect(() => {
+    if (message && !thread) setRanking(undefined); // only the timeline can show a linked post
+  }, [message, thread]);
 
   if (loading) return <Loading />;
   if (!channel) {
@@ -54,12 +64,21 @@ export function ChannelView({ id, thread, message }: ChannelViewProps) {
         <Boundary inline>
           <ChannelHeader channel={channel} />
         </Boundary>
+        {channel.layout === "forum" && <ForumTabs order={ranking} onChange={setRanking} />}
         <Boundary>
-          <MessageList channel={channel} target={thread ? undefined : message} />
+          {ranking ? (
+            <RankedPosts channel={channel} order={ranking} onPost={() => setRanking(undefined)} />
+          ) : (
+            <MessageList channel={channel} target={thread ? undefined : message} />
+          )}
         </Boundary>
         {channel.type === "direct" && !thread && <AgentWork channel={id} />}
         <Boundary inline>
-          <Composer channel={channel} />
+          {!ranking && (
+            <Audience channel={channel}>
+              <Composer channel={channel} />
+            </Audience>
+          )}
         </Boundary>
       </section>
       {thread && <Thread key={thread} channel={channel} thread={thread} message={message} />}
@@ -87,7 +106,9 @@ function Thread({ channel, thread, message }: { channel: Channel; thread: string
       </Boundary>
       <AgentWork channel={channel.id} thread={thread} />
       <Boundary inline>
-        <Composer channel={channel} thread={thread} />
+        <Audience channel={channel}>
+          <Composer channel={channel} thread={thread} />
+        </Audience>
       </Boundary>
     </section>
   );

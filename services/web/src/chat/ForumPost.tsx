@@ -1,6 +1,7 @@
-import { Text, VisuallyHidden } from "@mantine/core";
+import { Text, UnstyledButton, VisuallyHidden } from "@mantine/core";
 import { ArrowBigDown, ArrowBigUp } from "lucide-react";
 import type { Event } from "../relay/events";
+import type { Order } from "../state/ranking";
 import { type Direction, useVotes } from "../state/votes";
 import { IconButton, showError } from "../ui/actions";
 
@@ -44,6 +45,26 @@ export function Votes({ message, disabled }: { message: Event; disabled: boolean
         {score}
       </Text>
       <IconButton icon={ArrowBigDown} label="Vote down" {...button("-")} />
+    </div>
+  );
+}
+
+const orders = { "By date": undefined, "By activity": "activity", "By votes": "votes" } as const;
+
+/** Chooses how a forum is sorted. Without an order, it is a timeline like any other channel. */
+export function ForumTabs({ order, onChange }: { order?: Order; onChange(order?: Order): void }) {
+  return (
+    <div className="page-tabs">
+      {Object.entries(orders).map(([label, value]) => (
+        <UnstyledButton
+          key={label}
+          fz="sm"
+          aria-current={value === order && "page"}
+          onClick={() => onChange(value)}
+        >
+          {label}
+        </UnstyledButton>
+      ))}
     </div>
   );
 }

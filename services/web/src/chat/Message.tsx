@@ -28,7 +28,7 @@ import { usePeople, useProfile } from "../state/people";
 import { useTurns } from "../state/turns";
 import { StatusMark } from "../ui/emoji";
 import { describeError, formatDateTime, formatRecent, formatTime, plural } from "../ui/format";
-import { AgentBadge, AssistantBadge, Avatar, Name, OriginBadges } from "../ui/people";
+import { AssistantBadge, Avatar, Name, OriginBadges, PersonBadge } from "../ui/people";
 import { candidatesIn } from "../ui/references";
 import { Status } from "../ui/states";
 import { ApprovalCard } from "./Approval";
@@ -187,7 +187,7 @@ function MessageHeader({ event, pinned }: { event: Event; pinned: boolean }) {
       )}
       {webhook ? <Status>Bot</Status> : <StatusMark pubkey={speaker} />}
       {!webhook && isRelay && <Status>Workflow</Status>}
-      <AgentBadge pubkey={speaker} onClick={() => openProfile(speaker)} />
+      <PersonBadge pubkey={speaker} onClick={() => openProfile(speaker)} />
       <AssistantBadge message={event} />
       <OriginBadges message={event} />
       {pinned && <Status tone="info">Pinned</Status>}

@@ -32,7 +32,7 @@ function peopleTargets(people: Profile[], reserved: string[], members: Set<strin
       const member = members.has(person);
       if (namesakes.length === 1 && !reserved.includes(key))
         return [{ name: shown, person, member, source: `@${shown}` }];
-      const name = profile.shown?.name ?? shown; // the hint has the mark of a borrowed name
+      const name = profile.shown?.name || shown; // the hint has the mark of a borrowed name
       return [
         {
           name,

@@ -7,7 +7,7 @@ import { type Channel, channelPath, useChannel, useChannelName } from "../state/
 import { useMyRole, useProfiles } from "../state/people";
 import { IconButton } from "../ui/actions";
 import { Boundary } from "../ui/Boundary";
-import { Avatar, Name } from "../ui/people";
+import { Avatar, Name, StandingBadge } from "../ui/people";
 import { join, leave, setMuted, showControls, useCall } from "./call";
 import { useHuddle } from "./lifecycle";
 import { Ring } from "./Ring";
@@ -99,6 +99,7 @@ function Room({ channel }: { channel: string }) {
             <li key={pubkey} data-speaking={Boolean(speaking[pubkey])}>
               <Avatar pubkey={pubkey} size={22} />
               <Name pubkey={pubkey} />
+              <StandingBadge pubkey={pubkey} />
             </li>
           ))}
         </ul>

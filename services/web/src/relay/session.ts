@@ -44,6 +44,10 @@ interface Session {
   credentials?: Credentials;
   /** The name chosen at sign-up, until it has been published. */
   pendingName?: string;
+  /** The key waits to replace a lost one. It must neither join nor post, or the relay would refuse it. */
+  recovering?: boolean;
+  /** The user has said that the other person with their name is not their own lost account. */
+  isNamesake?: boolean;
   /** The relay keeps the key, so the user needs no backup. */
   escrowed?: boolean;
   /** The user has a copy of their key outside this browser. */
@@ -135,13 +139,17 @@ export function parseCredentials(text: string): Credentials {
 }
 
 /** created describes a key that was made in this browser. Any other key came from a copy. */
-export async function signIn(credentials: Credentials, created?: { name: string; backedUp: boolean }) {
+export async function signIn(
+  credentials: Credentials,
+  created?: { name: string; backedUp: boolean; recovering?: boolean },
+) {
   signer = openSigner(credentials, true);
   const pubkey = await (await signer).getPublicKey();
   useSession.setState({
     credentials,
     pubkey,
     pendingName: created?.name,
+    recovering: created?.recovering,
     backedUp: created?.backedUp ?? true,
   });
 }

@@ -31,6 +31,8 @@ export interface Membership {
   /** The user has an owner's powers, because no owner has access. */
   standsIn?: boolean;
   memberCount: number;
+  /** Whether a guest of the community can read the channel. */
+  hasGuests?: boolean;
 }
 
 export interface Channel extends Membership {
@@ -82,7 +84,7 @@ const backsHuddle = (event: Event) =>
   tagValue(event, "ttl") === backingChannelTtl && tagsNamed(event, "private").length > 0;
 
 function parseChannel(event: Event, membership: Membership, me: string, pins?: Event): Channel {
-  const { role, standsIn, memberCount } = membership;
+  const { role, standsIn, memberCount, hasGuests } = membership;
   const id = idOf(event);
   const has = (name: string) => tagsNamed(event, name).length > 0;
   const visibility = has("private") ? "private" : "open";
@@ -100,6 +102,7 @@ function parseChannel(event: Event, membership: Membership, me: string, pins?: E
     role,
     standsIn,
     memberCount,
+    hasGuests,
     updatedAt: event.created_at,
     peers: tagValues(event, "p").filter((pubkey) => pubkey !== me),
     pins: pins?.tags.filter(([name]) => name === "e" || name === "a") ?? [],
@@ -305,8 +308,15 @@ export class ChannelState {
     for (const id of ids) {
       const known = this.#memberships.get(id);
       if (serial <= (known?.serial ?? 0)) continue;
-      const { role, stands_in, member_count = known?.memberCount ?? 0 } = byId.get(id) ?? {};
-      this.#memberships.set(id, { role, standsIn: stands_in, memberCount: member_count, serial, loadedAt });
+      const { role, stands_in, has_guests, member_count = known?.memberCount ?? 0 } = byId.get(id) ?? {};
+      this.#memberships.set(id, {
+        role,
+        standsIn: stands_in,
+        memberCount: member_count,
+        hasGuests: has_guests,
+        serial,
+        loadedAt,
+      });
     }
     this.#publish(ids);
   }

@@ -76,6 +76,7 @@ function fromListed({ id, name, type, about = "", topic, role, ...listed }: List
     role,
     standsIn: listed.stands_in,
     memberCount: listed.member_count,
+    hasGuests: listed.has_guests,
     updatedAt: 0,
     peers: [],
     pins: [],

@@ -8,7 +8,8 @@ import { me } from "../relay/session";
 import { subscribe } from "../relay/socket";
 import { adjustMemberCount, type Channel, loadMemberships, membershipAge, membershipIn } from "./channels";
 import { refreshLists, type Source, useList } from "./lists";
-import { loadProfiles, onNewcomer } from "./people";
+import { loadProfiles, onNewcomer, profileOf } from "./people";
+import { isNotice } from "./timeline";
 
 /** In a larger channel, a change of members must not make every member ask the relay. */
 const maxReloaded = 100;
@@ -38,6 +39,11 @@ export const useMembers = (channel: string | false, text = "") =>
 export const hasOtherOwner = (members: User[]) =>
   members.some(({ pubkey, role }) => role === "owner" && pubkey !== me());
 
+async function isGuest(pubkey: string) {
+  await loadProfiles([{ pubkey }]);
+  return profileOf(pubkey).shown?.standing === "guest";
+}
+
 function receive(id: string, event: Event) {
   const membership = membershipIn(id);
   const reload = () => loadMemberships([id]).catch(console.warn);
@@ -46,7 +52,11 @@ function receive(id: string, event: Event) {
     const change = countChanges[type];
     if (change === undefined) return;
     if (target === me() || (membership?.memberCount ?? 0) <= maxReloaded) void reload();
-    else adjustMemberCount(id, change);
+    else {
+      adjustMemberCount(id, change);
+      // The row of a notice looks its target up anyway.
+      if (target && isNotice(event)) void isGuest(target).then((guest) => (guest ? reload() : undefined));
+    }
     refreshLists();
   } else if (tagValue(event, "h")) {
     void reload();
@@ -61,14 +71,18 @@ const freshMs = 1000;
 /** Spreads the requests of a channel's members, so that they are at most about 20 a second at any size. */
 const delayPerMemberMs = 100;
 
-/** Reloads a count after someone has joined the community, because a default channel announces nobody. */
-function followNewcomers(id: string) {
+/**
+ * Reloads a membership after someone has joined the community or has a new role there. A channel announces
+ * neither those who join it by default, nor a member who becomes a guest or ceases to be one.
+ */
+function followNewcomers(id: string, isOpen: boolean) {
   let timer: number | undefined;
   const reload = () => {
     timer = undefined;
     loadMemberships([id]).catch(console.warn);
   };
-  const stop = onNewcomer(() => {
+  const stop = onNewcomer((guest) => {
+    if (!isOpen && !guest && !membershipIn(id)?.hasGuests) return;
     timer ??= window.setTimeout(
       reload,
       Math.random() * delayPerMemberMs * (membershipIn(id)?.memberCount ?? 0),
@@ -82,7 +96,7 @@ function followNewcomers(id: string) {
 
 /** Keeps a channel's member count and the user's role in it up to date while it is on screen. */
 export function useLiveMembership({ id, type, joined }: Channel) {
-  useEffect(() => (type === "open" ? followNewcomers(id) : undefined), [id, type]);
+  useEffect(() => followNewcomers(id, type === "open"), [id, type]);
   useEffect(() => {
     if (type === "direct") return;
     let isCurrent = joined && membershipAge(id) < freshMs;

@@ -1,9 +1,10 @@
 // Connects the PeopleState to the relay and to React.
 
 import { useEffect } from "react";
+import useSWR from "swr";
 import { useShallow } from "zustand/shallow";
 import { batch, chunks } from "../relay/batch";
-import { isHex32, Kind, now, parseObject } from "../relay/events";
+import { isHex32, Kind, now, parseObject, tagValue } from "../relay/events";
 import { api, query } from "../relay/http";
 import { keepTrying } from "../relay/retry";
 import type { User } from "../relay/schema";
@@ -62,6 +63,15 @@ export function useProfiles(pubkeys: string[]): Profile[] {
 }
 
 export const useProfile = (pubkey: string) => useProfiles([pubkey])[0] as Profile;
+
+const standingRefreshMs = 60_000;
+
+/** Keeps the standing of a few people current on screen. A guest gets no event when it changes. */
+export function useCurrentStanding(pubkeys: string[]) {
+  // The others are about to be looked up anyway.
+  const reload = () => state.reloadNames(pubkeys.map(currentKey).filter(isNamed));
+  useSWR(pubkeys.length > 0 && ["standing", ...pubkeys], reload, { refreshInterval: standingRefreshMs });
+}
 
 /** Returns the name that a key itself has given, even if the key was replaced. */
 export function useOwnName(pubkey: string): string {
@@ -157,10 +167,10 @@ export async function saveProfile(changes: { name: string; about?: string; pictu
   useSession.setState({ pendingName: undefined });
 }
 
-const newcomerListeners = new Set<() => void>();
+const newcomerListeners = new Set<(isGuest: boolean) => void>();
 
 /** Calls listener when someone joins the community or changes roles. It returns a function to stop. */
-export function onNewcomer(listener: () => void) {
+export function onNewcomer(listener: (isGuest: boolean) => void) {
   newcomerListeners.add(listener);
   return () => void newcomerListeners.delete(listener);
 }
@@ -185,7 +195,8 @@ export function syncPeople(relayKey: string) {
     ],
     initial: [{ kinds: [Kind.Metadata], authors: [me()], limit: 1 }, statusFilter([me()])],
     onEvent: (event) => {
-      if (event.kind === Kind.RelayMemberAdded) for (const listener of newcomerListeners) listener();
+      if (event.kind === Kind.RelayMemberAdded)
+        for (const listener of newcomerListeners) listener(tagValue(event, "role") === "guest");
       if (event.kind === Kind.UserStatus)
         return receiveStatuses(state.isRequested(event.pubkey) ? [event] : []);
       if (!started) return state.receive([event]);

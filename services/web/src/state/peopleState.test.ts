@@ -102,3 +102,20 @@ test("a list stops waiting for its profiles, but confirmNames fails instead of g
   await names.take().answer([named("Tom")]);
   assert.deepEqual([state.isNamed(tom), nameOf(tom)], [true, "Tom"]);
 });
+
+test("a person's standing follows their role and their removal, even if they have no name", async () => {
+  const { clock, queries, names, state, nameOf } = setUp();
+  const answer = async (...found: Name[]) => {
+    await clock.advance(100);
+    await queries.take().answer([]);
+    await names.take().answer(found);
+    return state.profileIn(state.store.getState(), tom).shown?.standing;
+  };
+  state.lookUp(tom);
+  assert.equal(await answer({ ...named(""), standing: "guest" }), "guest");
+  assert.equal(nameOf(tom), "Unnamed bbbb");
+  state.receiveLive(fakeEvent("promotion", { kind: Kind.RelayMemberAdded, tags: [["p", tom]] }));
+  assert.equal(await answer(), undefined);
+  state.receiveLive(fakeEvent("removal", { kind: Kind.RelayMemberRemoved, tags: [["p", tom]] }));
+  assert.equal(await answer({ ...named("Tom"), standing: "deactivated" }), "deactivated");
+});

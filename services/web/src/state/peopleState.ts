@@ -25,7 +25,7 @@ export interface Profile {
   pubkey: string;
   /** The name to show. A borrowed one ends with part of the key. */
   name: string;
-  /** The relay's decision on the name, once it is known. */
+  /** The relay's decision on the name and the standing, once it is known. */
   shown?: Name;
   about?: string;
   /** The blob name of the picture's thumbnail. Pictures on other servers are never loaded. */
@@ -54,7 +54,7 @@ export interface Environment {
   query(...filters: Filter[]): Promise<Event[]>;
   /** Returns a filter for further events about users, which onLookedUp receives. */
   extraFilter(pubkeys: string[]): Filter;
-  /** Asks the relay what to call users. It omits those without a name. */
+  /** Asks the relay what to call users. It omits those with neither a name nor a standing. */
   fetchNames(pubkeys: string[]): Promise<Name[]>;
   onLookedUp(pubkeys: string[], events: Event[]): void;
 }
@@ -78,8 +78,10 @@ function parseProfile(event: Event): Profile {
 /** Replaces the name in a profile with the one that the relay has decided on. */
 function withName(profile: Profile, shown?: Name): Profile {
   if (!shown) return profile;
-  return { ...profile, shown, name: shown.borrowed ? qualifiedName(shown) : shown.name };
+  return { ...profile, shown, name: shown.borrowed ? qualifiedName(shown) : shown.name || profile.name };
 }
+
+const changesRole = ({ kind }: Event) => kind === Kind.RelayMemberAdded || kind === Kind.RelayMemberRemoved;
 
 /** Records a serial number for a key, and reports whether it is the highest so far. */
 function advance(serials: Map<string, number>, key: string, serial: number): boolean {
@@ -163,9 +165,11 @@ export class PeopleState {
   };
 
   /** Resolves when isNamed holds for all keys, and fails if the relay does not answer. */
-  confirmNames = async (pubkeys: string[]) => {
-    const unconfirmed = pubkeys.filter((pubkey) => !this.isNamed(pubkey));
-    for (const keys of chunks(unconfirmed, maxLookupKeys)) {
+  confirmNames = (pubkeys: string[]) => this.reloadNames(pubkeys.filter((pubkey) => !this.isNamed(pubkey)));
+
+  /** Asks for names and standings again, and fails if the relay does not answer. */
+  reloadNames = async (pubkeys: string[]) => {
+    for (const keys of chunks(pubkeys, maxLookupKeys)) {
       const serial = ++this.#lastSerial;
       this.#receiveNames(serial, keys, await this.environment.fetchNames(keys));
     }
@@ -195,7 +199,7 @@ export class PeopleState {
     const state = this.store.getState();
     let { profiles, roles } = state;
     for (const event of events) {
-      if (event.kind === Kind.RelayMemberAdded || event.kind === Kind.RelayMemberRemoved) {
+      if (changesRole(event)) {
         this.#roleSerials.set(tagValue(event, "p"), ++this.#lastSerial);
         roles = { ...roles, [tagValue(event, "p")]: tagValue(event, "role") || undefined };
       } else if (
@@ -218,7 +222,8 @@ export class PeopleState {
     for (const event of events) {
       // A replacement gives the new key the old key's right to its name.
       const renamed = event.kind === Kind.Metadata ? event.pubkey : tagValue(event, "replaced-by");
-      if (this.#requested.delete(renamed)) this.lookUp(renamed);
+      const changed = changesRole(event) ? tagValue(event, "p") : renamed;
+      if (this.#requested.delete(changed)) this.lookUp(changed);
     }
     this.receive(events);
   }
@@ -230,7 +235,8 @@ export class PeopleState {
       const event = profiles[pubkey]?.event;
       const shown = byKey.get(pubkey);
       if (event) profiles[pubkey] = withName(parseProfile(event), shown);
-      else if (shown) profiles[pubkey] = withName({ pubkey, name: shown.name }, shown);
+      else if (shown) profiles[pubkey] = withName({ pubkey, name: unnamed(pubkey) }, shown);
+      else delete profiles[pubkey];
     }
     this.store.setState({ profiles });
   }
@@ -265,7 +271,9 @@ export class PeopleState {
     // A guest reads neither a replaced key's profile nor its announcement, only the notices in its channels.
     const { profiles, retired, roles, loaded } = this.store.getState();
     if (loaded && roles[me()] !== "guest") return;
-    const unknown = authors.filter((pubkey) => !profiles[pubkey] && !retired[pubkey] && !roles[pubkey]);
+    const unknown = authors.filter(
+      (pubkey) => !profiles[pubkey]?.event && !retired[pubkey] && !roles[pubkey],
+    );
     if (unknown.length > 0) this.receive(await query({ kinds: [Kind.SystemMessage], "#p": unknown }));
   }
 }

@@ -18,7 +18,13 @@ const batches = new Map<string, { targets: Set<string>; votes: Promise<Event[]> 
 async function loadBatch(channel: string, targets: Set<string>): Promise<Event[]> {
   await new Promise((resolve) => setTimeout(resolve, batchDelayMs));
   batches.delete(channel);
-  const filter = { kinds: [Kind.ForumVote], "#h": [channel], "#e": [...targets], limit: pageSize };
+  return fetchVotes(channel, [...targets]);
+}
+
+/** Returns all votes on some posts or comments, in no particular order. */
+export async function fetchVotes(channel: string, targets: string[]): Promise<Event[]> {
+  if (targets.length === 0) return [];
+  const filter = { kinds: [Kind.ForumVote], "#h": [channel], "#e": targets, limit: pageSize };
   const votes: Event[] = [];
   for (let page = await queryStored(filter); ; ) {
     votes.push(...page);
@@ -48,14 +54,21 @@ function followVotes([, channel]: [string, string]) {
 
 export type Direction = "+" | "-";
 
-/** Returns the score of a post or comment. Only each user's latest vote counts. */
+/** Returns the score that votes give their one target. Only each user's latest vote counts. */
+export function scoreOf(votes: Event[]): number {
+  const latest = [
+    ...new Map(votes.toSorted(oldestFirst).map(({ pubkey, content }) => [pubkey, content])).values(),
+  ];
+  const count = (direction: Direction) => latest.filter((content) => content === direction).length;
+  return count("+") - count("-");
+}
+
+/** Returns the score of a post or comment, and the user's own vote. */
 export function useVotes(message: Event) {
   const channel = tagValue(message, "h");
   useSWRSubscription(["live votes", channel] as [string, string], followVotes);
   const key: Key = ["votes", channel, message.id];
   const votes = useSWR(key, loadVotes, { revalidateOnFocus: false }).data ?? [];
-  const latest = [...new Map(votes.map(({ pubkey, content }) => [pubkey, content])).values()];
-  const count = (direction: Direction) => latest.filter((content) => content === direction).length;
   const mine = votes.filter(({ pubkey }) => pubkey === me());
   const last = mine.at(-1);
 
@@ -71,5 +84,5 @@ export function useVotes(message: Event) {
       Math.max(now(), (last?.created_at ?? 0) + 1),
     );
   };
-  return { score: count("+") - count("-"), mine: last?.content, toggle };
+  return { score: scoreOf(votes), mine: last?.content, toggle };
 }

@@ -150,14 +150,17 @@ interface MarkdownProps {
   syntax?: Syntax;
   /** Called when a mention is clicked. */
   onPerson?(pubkey: string): void;
+  /** Called with the container whenever it has new elements. */
+  onRender?(container: HTMLElement): void;
 }
 
 /** Renders untrusted Markdown. Only this and repositories/documentDom.ts may turn user input into HTML. */
-export function Markdown({ text, references = [], syntax = "markdown", onPerson }: MarkdownProps) {
+export function Markdown({ text, references = [], syntax = "markdown", onPerson, onRender }: MarkdownProps) {
   const container = useRef<HTMLDivElement>(null);
   const json = JSON.stringify(candidatesIn(text, references)); // compared by value
   const [slots, setSlots] = useState(noSlots);
   const openPerson = useEffectEvent((pubkey: string) => onPerson?.(pubkey));
+  const rendered = useEffectEvent(() => container.current && onRender?.(container.current));
   useLayoutEffect(() => {
     const job = { text, references: JSON.parse(json), syntax };
     let shown = false;
@@ -166,6 +169,7 @@ export function Markdown({ text, references = [], syntax = "markdown", onPerson 
       const found: Slot[] = [];
       container.current?.replaceChildren(render(markup, openPerson, found));
       setSlots(found.length > 0 ? found : noSlots);
+      rendered();
       shown = true;
     };
     const cancel = parsingCost(text) > maxPageCost ? parseInWorker(job, show) : undefined;

@@ -13,7 +13,10 @@ export function usePersonOptions(source: Source<User>, search: string, picked: s
   const found = useUsers(source, search).data ?? [];
   const others = useProfiles(picked.filter((key) => !found.some(({ pubkey }) => pubkey === key)));
   const people = tellApart([...found, ...others]);
-  const option = ({ pubkey, name }: Profile) => ({ value: pubkey, label: name });
+  const option = ({ pubkey, name, shown }: Profile) => ({
+    value: pubkey,
+    label: shown?.standing ? `${name} (${shown.standing})` : name,
+  });
   const matches = matchNames(people, search)
     .filter(({ pubkey }) => !exclude.includes(pubkey) && !picked.includes(pubkey))
     .slice(0, maxOptions);

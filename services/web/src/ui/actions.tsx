@@ -116,21 +116,24 @@ export function openForm({ title, body, submit, destructive, onSubmit }: FormDia
   );
 }
 
-/** A read-only value with a copy button. */
-export function CopyField({ label, value }: { label: string; value: string }) {
-  const button = (
+export function CopyIcon({ value }: { value: string }) {
+  return (
     <CopyButton value={value}>
       {({ copied, copy }) => (
         <IconButton icon={copied ? Check : Copy} label={copied ? "Copied" : "Copy"} onClick={copy} />
       )}
     </CopyButton>
   );
+}
+
+/** A read-only value with a copy button. */
+export function CopyField({ label, value }: { label: string; value: string }) {
   return (
     <TextInput
       readOnly
       label={label}
       value={value}
-      rightSection={button}
+      rightSection={<CopyIcon value={value} />}
       onFocus={(event) => event.target.select()}
     />
   );

@@ -126,6 +126,9 @@ export function toHtml(
     renderer: {
       image: ({ href, text }) => `<a href="${escapeHtml(href)}">${escapeHtml(text || href)}</a>`,
       checkbox,
+      listitem({ task, tokens }) {
+        return task && `<li class="task">${this.parser.parse(tokens)}</li>\n`;
+      },
     },
   });
   if (syntax === "chat") marked.use(chat);

@@ -7,6 +7,7 @@ import { useAgentStatus, useOwner } from "../state/agents";
 import { everybody, usePeople, useProfile } from "../state/people";
 import { usePresence } from "../state/presence";
 import { StatusMark } from "./emoji";
+import { humanize } from "./format";
 import logo from "./logo.svg";
 import { usePersonOptions } from "./PersonSelect";
 import { Status } from "./states";
@@ -49,10 +50,21 @@ function PresenceDot({ pubkey }: { pubkey: string }) {
 
 export const Name = ({ pubkey }: { pubkey: string }) => <bdi translate="no">{useProfile(pubkey).name}</bdi>;
 
-/** Marks a user who is someone's agent. Its tooltip names the owner. */
-export function AgentBadge({ pubkey, onClick }: { pubkey: string; onClick?(): void }) {
+/** Marks a guest, and a user who has lost access. */
+export function StandingBadge({ pubkey }: { pubkey: string }) {
+  const standing = useProfile(pubkey).shown?.standing;
+  return standing && <Status tone={standing === "guest" ? "warn" : "neutral"}>{humanize(standing)}</Status>;
+}
+
+/** Like StandingBadge, and also marks an agent. That mark's tooltip names the owner. */
+export function PersonBadge({ pubkey, onClick }: { pubkey: string; onClick?(): void }) {
   const owner = useOwner(pubkey);
-  return owner && <OwnedBadge owner={owner} onClick={onClick} />;
+  return (
+    <>
+      {owner && <OwnedBadge owner={owner} onClick={onClick} />}
+      <StandingBadge pubkey={pubkey} />
+    </>
+  );
 }
 
 function OwnedBadge({ owner, onClick }: { owner: string; onClick?(): void }) {
@@ -83,13 +95,13 @@ export function OriginBadges({ message }: { message: Event }) {
 /** An avatar and a name. The name defaults to the profile's name. */
 export function Person({ pubkey, name }: { pubkey: string; name?: string }) {
   return (
-    <Group gap="xs" wrap="nowrap" miw={0}>
+    <Group className="person" gap="xs" wrap="nowrap" miw={0}>
       <Avatar pubkey={pubkey} size={24} presence />
       <Text fw={550} truncate>
         {name ? <bdi>{name}</bdi> : <Name pubkey={pubkey} />}
       </Text>
       <StatusMark pubkey={pubkey} />
-      <AgentBadge pubkey={pubkey} />
+      <PersonBadge pubkey={pubkey} />
     </Group>
   );
 }

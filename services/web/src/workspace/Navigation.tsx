@@ -25,7 +25,7 @@ import { IconButton } from "../ui/actions";
 import { StatusMark } from "../ui/emoji";
 import { formatCount, humanize } from "../ui/format";
 import { NavBadge, NavItem, useCloseDrawer } from "../ui/layout";
-import { Avatar, Name } from "../ui/people";
+import { Avatar, Name, StandingBadge } from "../ui/people";
 import { NavList } from "./NavList";
 import { noteActivity, useCollapsed, useCurrentChannelId, useSidebar } from "./sidebar";
 
@@ -151,6 +151,7 @@ function ChannelItem({ channel, current, tabStop, optional }: ItemProps) {
         quiet={muted}
       >
         {channel.peers.length === 1 && <StatusMark pubkey={channel.peers[0] ?? ""} />}
+        {channel.peers.length === 1 && <StandingBadge pubkey={channel.peers[0] ?? ""} />}
         {hasDraft && !current && <Pencil role="img" aria-label="Draft" />}
         {muted && <BellOff role="img" aria-label="Muted" />}
         {!channel.joined && (

@@ -5,13 +5,13 @@ import { openProfile } from "../account/profile";
 import { openConversationWith } from "../chat/channelDialogs";
 import { me } from "../relay/session";
 import { tellApart } from "../state/namesakes";
-import { everybody, type Profile, useIsGuest, useUsers } from "../state/people";
+import { everybody, isManager, type Profile, useIsGuest, useUsers } from "../state/people";
 import { useStatus } from "../state/status";
 import { IconButton, showError } from "../ui/actions";
 import { StatusLine } from "../ui/emoji";
 import { humanize, plural } from "../ui/format";
 import { Page } from "../ui/layout";
-import { AgentBadge, Avatar } from "../ui/people";
+import { Avatar, PersonBadge } from "../ui/people";
 import { Async, Status } from "../ui/states";
 import { Listing } from "./Listing";
 
@@ -50,8 +50,8 @@ function Row({ person, role, mayWrite }: { person: Profile; role?: string; mayWr
           </Text>
         </div>
       </UnstyledButton>
-      <AgentBadge pubkey={pubkey} />
-      {role && role !== "member" && <Status>{humanize(role)}</Status>}
+      <PersonBadge pubkey={pubkey} />
+      {role && isManager(role) && <Status>{humanize(role)}</Status>}
       {pubkey === me() && <Status tone="info">You</Status>}
       {pubkey !== me() && mayWrite && (
         <IconButton

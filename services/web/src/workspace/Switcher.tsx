@@ -11,7 +11,7 @@ import { type Channel, channelPath, useChannelSearch, useChannels } from "../sta
 import { profileOf, useDirectory, useIsGuest, useProfiles } from "../state/people";
 import { showError } from "../ui/actions";
 import { matchNames } from "../ui/match";
-import { Avatar } from "../ui/people";
+import { Avatar, StandingBadge } from "../ui/people";
 
 const maxOptions = 8;
 
@@ -19,6 +19,7 @@ interface Option {
   id: string;
   name: string;
   icon: ReactNode;
+  person?: string;
   note?: string;
   go(): unknown;
 }
@@ -29,6 +30,7 @@ function channelOption(channel: Channel): Option {
     id: channel.id,
     name: channel.peers.map((pubkey) => profileOf(pubkey).name).join(", ") || channel.name,
     icon: <ChannelIcon channel={channel} />,
+    person: channel.peers.length === 1 ? channel.peers[0] : undefined,
     note: channel.archived ? "Archived" : membership,
     go: () => navigate(channelPath(channel.id)),
   };
@@ -53,6 +55,7 @@ function useOptions(query: string): Option[] {
       id: pubkey,
       name,
       icon: <Avatar pubkey={pubkey} size={20} presence />,
+      person: pubkey,
       note: about,
       go: () => openConversationWith(pubkey).catch(showError),
     })),
@@ -117,6 +120,7 @@ export function Switcher() {
             <Text span truncate flex={1}>
               <bdi>{option.name}</bdi>
             </Text>
+            {option.person && <StandingBadge pubkey={option.person} />}
             <Text span size="xs" c="dimmed" truncate maw="45%">
               {option.note}
             </Text>

@@ -1,11 +1,12 @@
 import { Button, Text } from "@mantine/core";
+import { npubEncode } from "nostr-tools/nip19";
 import { useEffect } from "react";
 import { Redirect, Route, Switch } from "wouter";
 import { confirmSignOut } from "../account/AccountMenu";
 import { BackupReminder } from "../account/BackupReminder";
 import { CompanyButton } from "../account/CompanySignIn";
 import { fillProfile, useSignInInfo } from "../account/company";
-import { OwnKey } from "../account/OwnKey";
+import { LostKeyButton, NamesakeNotice } from "../account/LostKey";
 import { ChannelView } from "../chat/ChannelView";
 import { Permalink } from "../chat/Permalink";
 import { HuddleBar } from "../huddle";
@@ -15,7 +16,7 @@ import { freeImages } from "../relay/blobs";
 import { isClockError } from "../relay/clock";
 import { codeOf } from "../relay/errors";
 import { HttpError } from "../relay/http";
-import { relaySigns, useSession } from "../relay/session";
+import { me, relaySigns, useSession } from "../relay/session";
 import { connect, onOnline, useConnection } from "../relay/socket";
 import { announceReminder } from "../saved";
 import { type Channel, isUnavailable, onChannels, syncChannels, useChannels } from "../state/channels";
@@ -29,6 +30,7 @@ import { syncSaved } from "../state/saved";
 import { eraseChannelIds } from "../state/savedChannels";
 import { eraseProfiles } from "../state/savedProfiles";
 import { syncUnread, watchAhead, watchJoined } from "../state/unread";
+import { CopyField } from "../ui/actions";
 import { Boundary } from "../ui/Boundary";
 import { describeError } from "../ui/format";
 import { Shell, Welcome } from "../ui/layout";
@@ -119,6 +121,7 @@ function Screens({ channels }: { channels: Channel[] }) {
           </Boundary>
           <HuddleBar />
           <Boundary fallback={null}>
+            <NamesakeNotice />
             <BackupReminder />
           </Boundary>
         </>
@@ -192,7 +195,8 @@ function NoAccess({ reason }: { reason: unknown }) {
       <Button variant={company?.enabled ? "default" : "filled"} onClick={() => location.reload()}>
         Try again
       </Button>
-      {!lapsed && <OwnKey />}
+      {!lapsed && <CopyField label="Your public key" value={npubEncode(me())} />}
+      {!escrowed && <LostKeyButton />}
       <Button variant="default" onClick={confirmSignOut}>
         Sign out
       </Button>

@@ -1,0 +1,155 @@
+import { expect } from "@playwright/test";
+import { npubEncode } from "nostr-tools/nip19";
+import { Kind, now } from "../src/relay/events";
+import { check } from "./check";
+import {
+  button,
+  chooseFromMenu,
+  composer,
+  field,
+  join,
+  link,
+  message,
+  openAdmin,
+  openAs,
+  say,
+  submitDialog,
+  test,
+} from "./fixtures";
+
+test("someone who has made a second account gets the first one back", async ({ owner, newPage }) => {
+  const ben = await owner.addMember("Ben Ortiz");
+  await ben.publish(Kind.CreateChannel, { h: "plans", name: "plans", visibility: "private" });
+  const { url } = await owner.post<{ url: string }>("/api/invites", {});
+  const page = await newPage();
+  for (const entrance of [`${owner.origin}/invite/expired`, owner.origin, url]) {
+    await page.goto(entrance);
+    await expect(link(page, "I lost my key")).toBeVisible();
+  }
+  await join(page, url, "Ben Ortiz");
+  await check(page, "namesake", "Is this you?");
+  await link(page, "Yes, get it back").click();
+  await button(page, "Sign out").click();
+  await submitDialog(page, "Sign out");
+  await check(page, "lost-key", "Use another device");
+  await field(page, "Your name").fill("Ben Ortiz");
+  await button(page, "Get a recovery code").click();
+  await expect(field(page, "Secret key")).toHaveAttribute("type", "password");
+  await check(page, "key-backup", "Download key");
+  await page.getByLabel("I have saved my key").check();
+  await button(page, "Continue").click();
+  await check(page, "recovery-code", "Recovery code");
+  await page.goto(url); // accepting the invite would make the code useless
+  const code = await field(page, "Recovery code").inputValue();
+
+  const screen = await openAs(await newPage(), owner);
+  await openAdmin(screen, "Members");
+  const first = `Manage Ben Ortiz (${npubEncode(ben.pubkey).slice(-6)})`;
+  await chooseFromMenu(button(screen, first), "Replace key");
+  await submitDialog(screen, "Replace key", { "Recovery code": code });
+  await expect(link(page, "plans")).toBeVisible();
+  await expect(page.getByTitle("Account")).toContainText("Ben OrtizOnline");
+});
+
+test("a guest arrives in the invite's channel, and is marked there", async ({ owner, newPage }) => {
+  const ada = await owner.addMember("Ada Obi", "", "admin");
+  const ben = await owner.addMember("Ben Ortiz");
+  await ada.publish(Kind.CreateChannel, { h: "acme", name: "acme", visibility: "private" });
+  await ada.publish(Kind.PutUser, { h: "acme", p: ben.pubkey });
+  const member = await openAs(await newPage(), ben);
+  const page = await openAs(await newPage(), ada);
+  await openAdmin(page, "Members");
+  await button(page, "Invite people").click();
+  await page.getByLabel("Role").selectOption("guest");
+  await field(page, "Channels").click();
+  await page.getByRole("option", { name: "#acme" }).click();
+  await check(page, "guest-invite", "Create link");
+  await submitDialog(page, "Create link");
+  await expect(member.getByText("Guests can read this.")).toBeHidden();
+
+  const guest = await newPage();
+  await join(guest, await field(page, "Invite link").inputValue(), "Gina Park");
+  await say(guest, "Hello from Acme");
+  await expect(message(member, "Hello from Acme")).toContainText("Gina ParkGuest");
+  await expect(member.getByRole("note")).toContainText(/added .*Gina Park/);
+  await check(member, "guest-channel", "Guests can read this.");
+  await check(guest, "guest-view", "Hello from Acme");
+  await button(member, "See who").click();
+  await expect(member.getByRole("dialog")).toContainText("Gina ParkGuest");
+  await button(member, "Add people").click();
+  await expect(field(member, "People")).toBeFocused();
+});
+
+test("a leaver is marked, and cannot be written to", async ({ owner, newPage }) => {
+  const ben = await owner.addMember("Ben Ortiz");
+  await owner.publish(Kind.OpenConversation, { p: ben.pubkey });
+  const page = await openAs(await newPage(), owner);
+  await say(page, "Good luck!");
+  await openAdmin(page, "Members");
+  await button(page, "Manage Ben Ortiz").click();
+  await expect(page.getByRole("menuitem", { name: /Remove|Ban|Offboard/ })).toHaveText(["Offboard"]);
+  await page.getByRole("menuitem", { name: "Offboard" }).click();
+  await submitDialog(page, "Offboard");
+  await page.reload();
+  await link(page, "Ben Ortiz Deactivated").click();
+  await check(page, "leaver", "is deactivated");
+  await expect(composer(page)).toBeHidden();
+});
+
+test("an emptied canvas is restored, and its tasks are ticked", async ({ owner, newPage }) => {
+  const gina = await owner.addMember("Gina Park", "", "guest");
+  const h = "acme";
+  await owner.publish(Kind.CreateChannel, { h, name: h });
+  await owner.publish(Kind.PutUser, { h, p: gina.pubkey });
+  await owner.publish(Kind.Canvas, { h }, "# Launch\n- [ ] Sign\n- [ ] Ship", now() - 1);
+  await gina.publish(Kind.Canvas, { h }, "");
+  const page = await openAs(await newPage(), owner);
+  await button(page, "Canvas").click();
+  await expect(page.getByText("Emptied by Gina Park")).toBeVisible();
+  await button(page, "Versions").click();
+  await check(page, "canvas-versions", "30 characters");
+  await page.getByText("30 characters").click();
+  await check(page, "canvas-restore", "an earlier version");
+  await button(page, "Restore").click();
+  await page.getByRole("checkbox", { name: "Ship" }).check();
+  await page.getByRole("checkbox", { name: "Sign" }).check();
+  await expect
+    .poll(() => owner.post("/query", [{ kinds: [Kind.Canvas], "#h": [h], limit: 1 }]))
+    .toMatchObject([{ content: "# Launch\n- [x] Sign\n- [x] Ship" }]);
+  await expect(page.getByRole("checkbox", { name: "Sign" })).toBeFocused();
+  await check(page, "canvas-tasks", "Edited by");
+});
+
+test("a forum is sorted, and says how far back that looks", async ({ owner, newPage }) => {
+  const h = "ideas";
+  await owner.publish(Kind.CreateChannel, { h, name: h, channel_type: "forum" });
+  const ben = await owner.addMember("Ben Ortiz");
+  const ids: string[] = [];
+  for (let i = 0; i <= 100; i++)
+    ids.push(await (i % 2 ? ben : owner).publish(Kind.ForumPost, { h }, `# Idea ${i}.`, now() - 200 + i));
+  await ben.publish(Kind.ForumComment, { h, e: [ids[0] ?? "", "", "reply"] }, "Yes");
+  const page = await openAs(await newPage(), owner);
+  const top = page.getByRole("list", { name: "Posts" }).getByRole("listitem").first();
+  await button(page, "By votes").click();
+  await expect(top).toContainText("Idea 100.");
+  await ben.publish(Kind.ForumVote, { h, e: ids[7] ?? "" }, "+");
+  await expect(top).toContainText("Idea 7.");
+  await check(page, "forum-votes", "The newest 100 posts, since");
+  await button(page, "By activity").click();
+  await button(page, "Look further back").click();
+  await expect(top).toContainText("Idea 0.");
+});
+
+test("a workflow from a template names a person", async ({ owner, newPage }) => {
+  await owner.publish(Kind.CreateChannel, { h: "help", name: "help" });
+  const ben = await owner.addMember("Ben Ortiz");
+  const page = await openAs(await newPage(), owner);
+  await page.goto(`${owner.origin}/#/workflows/new`);
+  await page.getByLabel("Template").selectOption({ label: "Acknowledge requests" });
+  await check(page, "workflow-template", "reaction_added");
+  await button(page, "Save workflow").click();
+  await expect(button(page, "Run")).toBeVisible();
+  const id = await ben.publish(Kind.Chat, { h: "help" }, "My laptop is slow");
+  await page.goto(`${owner.origin}/#/channels/help/${id}`);
+  await expect(message(page, "Thanks, Ben Ortiz.")).toBeVisible();
+});

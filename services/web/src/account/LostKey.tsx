@@ -1,0 +1,39 @@
+import { Button, Group, Text } from "@mantine/core";
+import { modals } from "@mantine/modals";
+import { Link } from "wouter";
+import { me, useSession } from "../relay/session";
+import { useProfile } from "../state/people";
+
+/** Leads to the ways back into an account. Every screen that could end in a second account has it. */
+export function LostKeyButton() {
+  return (
+    <Button component={Link} to="/recover" variant="default" onClick={() => modals.closeAll()}>
+      I lost my key
+    </Button>
+  );
+}
+
+/**
+ * Asks a user who has another person's name whether that is their own earlier account. Asking before they
+ * have joined would let anyone with an invite link test for members' names.
+ */
+export function NamesakeNotice() {
+  const { isNamesake, escrowed } = useSession();
+  const { shown } = useProfile(me());
+  if (!shown?.borrowed || isNamesake || escrowed) return null;
+  return (
+    <Group component="aside" aria-label="Same name" justify="center" gap="xs" p={6} bg="var(--highlight)">
+      <Text ta="center">
+        An earlier account is also called <bdi>{shown.name}</bdi>. Is this you?
+      </Text>
+      <Group gap="xs">
+        <Button component={Link} to="/recover" size="compact-sm">
+          Yes, get it back
+        </Button>
+        <Button size="compact-sm" variant="default" onClick={() => useSession.setState({ isNamesake: true })}>
+          No
+        </Button>
+      </Group>
+    </Group>
+  );
+}
