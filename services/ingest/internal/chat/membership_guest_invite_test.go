@@ -93,8 +93,19 @@ func TestGuestInvite_AddsNothingToSomeoneWhoHasJoinedBefore(t *testing.T) {
 	require.Zero(t, f.claim("carol", code), "a removed member")
 
 	require.Equal(t, 1, f.claim("gus", code))
-	f.MustSend("bob", nostr.KindRemoveUser, "deal", storetest.P("gus"))
-	require.Zero(t, f.claim("gus", code), "a guest who was removed from the channel")
+	f.MustSend("gus", nostr.KindLeaveRequest, "deal")
+	require.Zero(t, f.claim("gus", code), "a guest who has left the channel")
 	f.MustSend("gus", nostr.KindRelayLeaveRequest, "", nostrtest.Tag("-"))
 	require.Zero(t, f.claim("gus", code), "a guest who has left and returned")
+}
+
+func TestGuestInvite_DoesNotLetAnExpelledGuestReturnWithANewKey(t *testing.T) {
+	f := newGuestInvites(t, "deal", "support")
+	code, err := f.mint("deal", "support")
+	require.NoError(t, err)
+	require.Equal(t, 2, f.claim("gus", code))
+	f.MustSend("bob", nostr.KindRemoveUser, "deal", storetest.P("gus"))
+	require.Equal(t, 1, f.claim("gus again", code))
+	f.MustSend("owner", nostr.KindBan, "", storetest.P("gus"))
+	require.Zero(t, f.claim("gus once more", code))
 }

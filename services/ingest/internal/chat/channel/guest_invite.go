@@ -6,10 +6,29 @@ import (
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
+
+// withdrawFromInvites returns a statement that takes the channels that a query selects out of the community's
+// invites. Whoever was made to leave them could otherwise return with a new key.
+func withdrawFromInvites(community, query string) string {
+	return `
+UPDATE ingest.invites SET channels = ARRAY(SELECT unnest(channels) EXCEPT ` + query + `)
+WHERE community_id = ` + community + ` AND public.whole_community(community_id) AND channels && ARRAY(` + query + `)`
+}
+
+var sqlWithdrawInvites = stmt.Exec2[tenant.ID, nostr.PubKey](
+	withdrawFromInvites("$1", `SELECT channel_id FROM ingest.channel_members WHERE community_id = $1 AND pubkey = $2`),
+	stmt.Uses("channel_members_pubkey"), stmt.ScansCommunity("invites"))
+
+// WithdrawInvites takes a banned guest's channels out of all invites to the community.
+func WithdrawInvites(ctx context.Context, tx *txn.Tx, guest nostr.PubKey) error {
+	return tx.Run(ctx, "take channels out of invites", sqlWithdrawInvites(tx.Community, guest))
+}
 
 // mayInvite reports whether the actor could create an invite code for ch, however many it has.
 func (ch *Channel) mayInvite() bool { return new(CreateInvite).Authorize(ch, 0).Accepted() }

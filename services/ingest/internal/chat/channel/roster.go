@@ -106,16 +106,17 @@ WITH deleted AS (
             WHERE o.community_id = @community AND o.channel_id = q.channel_id AND o.pubkey = q.pubkey)
         FROM unnest(@channels::bigint[], @keys::bytea[]) AS q (channel_id, pubkey)))
     RETURNING m.channel_id, m.pubkey, m.role, `+position+` AS position
-), invites AS (
+), expelled AS (
+    SELECT d.channel_id FROM deleted d
+    WHERE d.pubkey <> @actor AND NOT `+access.Owns("@community", "@actor", "d.pubkey")+`
+), codes AS (
     DELETE FROM ingest.channel_invites WHERE ctid = ANY (ARRAY(
         SELECT unnest(ARRAY(SELECT ctid FROM ingest.channel_invites WHERE community_id = @community
             AND channel_id = q.id))
         FROM (SELECT DISTINCT channel_id FROM deleted) AS q (id)))
-        AND ((channel_id, created_by) IN (SELECT channel_id, pubkey FROM deleted) OR channel_id IN (
-            SELECT d.channel_id FROM deleted d
-            WHERE d.pubkey <> @actor AND NOT `+access.Owns("@community", "@actor", "d.pubkey")+`))
-)
-SELECT * FROM deleted ORDER BY channel_id, pubkey`, stmt.Uses("channel_invites_pkey"))
+        AND ((channel_id, created_by) IN (SELECT channel_id, pubkey FROM deleted) OR channel_id IN (TABLE expelled))
+), invites AS (`+withdrawFromInvites("@community", "TABLE expelled")+`)
+SELECT * FROM deleted ORDER BY channel_id, pubkey`, stmt.Uses("channel_invites_pkey"), stmt.ScansCommunity("invites"))
 
 type recordChangesArgs struct {
 	Community       tenant.ID
