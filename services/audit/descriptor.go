@@ -30,6 +30,7 @@ func Describe(cfg *Config) boot.Descriptor {
 		Config:   cfg,
 		Database: boot.Database{Role: Role},
 		Peers:    []string{"search"},
+		Prefers:  []string{"search"},
 		Callers:  rpc.Callers{"gateway": {auditv1.AuditService_RecordAccess_FullMethodName}},
 		NATS:     bus.Permissions{Subscribe: []string{subject.Committed}},
 		Stats:    clusterstatus.Stats{clusterstatus.Processed: "apiary_audit_entries_total"},

@@ -14,8 +14,7 @@ type Config struct {
 
 	// PollInterval is the interval between polls of the logs' heads and position updates to gateways.
 	PollInterval time.Duration `default:"1s" group:"internal"`
-	// BusTimeout is how long NATS may be unresponsive before gateways are notified, so that they can
-	// move to another replica.
+	// BusTimeout is how long NATS may be unresponsive before new subscriptions stop waiting for it.
 	BusTimeout time.Duration `default:"600ms" group:"internal"`
 	// AccessTimeout is the maximum duration of one access check or log read.
 	AccessTimeout time.Duration `default:"2s" group:"internal"`

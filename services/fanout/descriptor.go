@@ -13,12 +13,14 @@ import (
 // Describe returns the descriptor of the service. cfg is read when the service is constructed.
 func Describe(cfg *Config) boot.Descriptor {
 	return boot.Descriptor{
-		Name:    "fanout",
-		Summary: "Matches committed events against live subscriptions.",
-		Config:  cfg,
-		Peers:   []string{"search"},
-		Callers: rpc.Callers{"gateway": {fanoutv1.FanoutService_Attach_FullMethodName}},
-		NATS:    bus.Permissions{Subscribe: []string{subject.AllLogs, subject.AllEphemeral}},
+		Name:     "fanout",
+		Summary:  "Matches committed events against live subscriptions.",
+		Config:   cfg,
+		Peers:    []string{"search"},
+		Requires: []string{"search"},
+		Prefers:  []string{"nats"},
+		Callers:  rpc.Callers{"gateway": {fanoutv1.FanoutService_Attach_FullMethodName}},
+		NATS:     bus.Permissions{Subscribe: []string{subject.AllLogs, subject.AllEphemeral}},
 		Stats: clusterstatus.Stats{
 			clusterstatus.Processed:     "apiary_fanout_delivered_total",
 			clusterstatus.Subscriptions: "apiary_fanout_subscriptions",

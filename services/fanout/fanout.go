@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -79,6 +80,8 @@ type Service struct {
 	draining <-chan struct{}
 	feeds    *feed.Set
 	links    linkSet
+
+	busUnavailable atomic.Bool // set by monitorBus
 }
 
 // New validates cfg and creates a Service. It performs no I/O.
@@ -98,7 +101,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.feeds = feed.NewSet(cfg.feed(), feed.Deps{
 		Meter: deps.Meter,
 		Log:   telemetry.Sampled(deps.Log, time.Second), Tracer: deps.Tracer, Search: deps.Search, Metrics: m,
-		Listen: deps.Bus.Listen, BusUnavailable: s.links.isBusUnavailable,
+		Listen: deps.Bus.Listen, BusUnavailable: s.busUnavailable.Load,
 	})
 	if err := s.registerGauges(deps.Meter); err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
@@ -167,13 +170,12 @@ func (s *Service) drain(ctx context.Context) {
 // linkSet is the set of attached gateways. It is safe for concurrent use. Lock order: mu, then a
 // Link's mutex.
 type linkSet struct {
-	mu             sync.Mutex
-	state          linkState
-	open           map[*deliver.Link]struct{}
-	busUnavailable bool // the last status sent to gateways
-	handlers       sync.WaitGroup
-	empty          chan struct{} // closed when state is closed and open is empty
-	killed         chan struct{} // closed to end all streams without flushing
+	mu       sync.Mutex
+	state    linkState
+	open     map[*deliver.Link]struct{}
+	handlers sync.WaitGroup
+	empty    chan struct{} // closed when state is closed and open is empty
+	killed   chan struct{} // closed to end all streams without flushing
 }
 
 // linkState is the lifecycle state of a linkSet. It never decreases.
@@ -206,28 +208,7 @@ func (ls *linkSet) add(l *deliver.Link) bool {
 	}
 	ls.open[l] = struct{}{}
 	ls.handlers.Add(1)
-	l.BusStatus(ls.busUnavailable)
 	return true
-}
-
-// broadcastBusStatus reports whether the NATS status has changed, and if so sends it to every gateway.
-func (ls *linkSet) broadcastBusStatus(unavailable bool) bool {
-	ls.mu.Lock()
-	defer ls.mu.Unlock()
-	if ls.busUnavailable == unavailable {
-		return false
-	}
-	ls.busUnavailable = unavailable
-	for l := range ls.open {
-		l.BusStatus(unavailable)
-	}
-	return true
-}
-
-func (ls *linkSet) isBusUnavailable() bool {
-	ls.mu.Lock()
-	defer ls.mu.Unlock()
-	return ls.busUnavailable
 }
 
 func (ls *linkSet) remove(l *deliver.Link) {

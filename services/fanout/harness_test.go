@@ -126,13 +126,13 @@ func (n *replica) kill() {
 
 // gateway is one Attach stream.
 type gateway struct {
-	search         *fakeSearch
-	t              testing.TB
-	stream         grpc.BidiStreamingClient[fanoutv1.AttachRequest, fanoutv1.AttachResponse]
-	items          chan *fanoutv1.Item // all items except Bus
-	busUnavailable chan bool           // values from Bus items
-	err            error               // set when items is closed
-	cancel         context.CancelFunc
+	search  *fakeSearch
+	t       testing.TB
+	stream  grpc.BidiStreamingClient[fanoutv1.AttachRequest, fanoutv1.AttachResponse]
+	items   chan *fanoutv1.Item
+	service *Service
+	err     error // set when items is closed
+	cancel  context.CancelFunc
 }
 
 // attach opens a stream and collects its items in the background.
@@ -152,7 +152,7 @@ func (n *replica) attachStalled() *gateway {
 	t.Cleanup(cancel)
 	return &gateway{
 		t: t, search: n.cluster.search, stream: stream,
-		items: make(chan *fanoutv1.Item, 1<<16), busUnavailable: make(chan bool, 1<<10), cancel: cancel,
+		items: make(chan *fanoutv1.Item, 1<<16), service: n.service, cancel: cancel,
 	}
 }
 
@@ -165,13 +165,6 @@ func (g *gateway) collect() {
 			return
 		}
 		for _, item := range resp.GetItems() {
-			if item.GetBus() != nil {
-				select {
-				case g.busUnavailable <- item.GetBus().GetUnavailable():
-				default: // most tests never read this channel
-				}
-				continue
-			}
 			g.items <- item
 		}
 	}

@@ -18,11 +18,12 @@ import (
 // Describe returns the descriptor of the service. cfg is read when the service is constructed.
 func Describe(cfg *Config) boot.Descriptor {
 	return boot.Descriptor{
-		Name:    "gateway",
-		Summary: "Serves Nostr clients over WebSocket and HTTP.",
-		Config:  cfg,
-		Peers:   []string{"ingest", "fanout", "search", "audit", "workflow", "media"},
-		Public:  true,
+		Name:     "gateway",
+		Summary:  "Serves Nostr clients over WebSocket and HTTP.",
+		Config:   cfg,
+		Peers:    []string{"ingest", "fanout", "search", "audit", "workflow", "media"},
+		Public:   true,
+		Requires: []string{"ingest", "fanout", "search"},
 		NATS: bus.Permissions{
 			Publish: []string{
 				subject.AllPairing, subject.Usage, subject.AllHuddleAudio, subject.LoginQueue, subject.Tokens,
@@ -49,7 +50,7 @@ func Describe(cfg *Config) boot.Descriptor {
 				Ingest: env.Peers["ingest"], Fanout: env.Peers["fanout"], Search: env.Peers["search"],
 				Audit: env.Peers["audit"], Workflow: env.Peers["workflow"], Media: env.Peers["media"],
 				Control: env.Bus, Pairing: env.Bus, Gateways: env.Bus, Status: env.Status, Version: buildinfo.Read().Version,
-				Huddles: env.Bus, Log: env.Log, Meter: env.Meter, Tracer: env.Tracer, Draining: env.Unready,
+				Huddles: env.Bus, Log: env.Log, Meter: env.Meter, Tracer: env.Tracer, Health: env.Health,
 				Replicas: env.Replicas,
 			})
 		},

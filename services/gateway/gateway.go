@@ -17,6 +17,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 
+	"github.com/apiary-relay/apiary/pkg/platform/admin"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
@@ -71,8 +72,8 @@ type Deps struct {
 	// Gateways carries quota usage, login queue notices, used tokens and changed statuses. If it is nil, this
 	// gateway acts as the only one.
 	Gateways bus.Broadcaster
-	// Draining is closed when /_readiness must start to fail. It may be nil.
-	Draining <-chan struct{}
+	// Health answers /_readiness. It may be nil.
+	Health *admin.Health
 	// Version is shown in NIP-11.
 	Version string
 	// Log, Meter and Tracer may be nil.
@@ -176,7 +177,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s.submit = submit.New(cfg.submit(id, s.overload.ObserveWait), deps.Ingest, log, m)
 	if deps.Replicas != nil {
-		deps.Replicas.Load = s.load
+		deps.Replicas.Load = func() replicas.Load { return s.load(deps) }
 	}
 	if err := s.usage.RegisterMetrics(deps.Meter); err != nil {
 		return nil, fmt.Errorf("create gateway metrics: %w", err)
@@ -240,7 +241,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	router := &edge.Router{
 		Log: log, Metrics: m, Directory: s.directory, TrustForwardedHost: cfg.TrustForwardedHost, TrustedProxies: proxies,
-		PathPrefix: cfg.PathPrefix, AllowedOrigins: cfg.AllowedOrigins, Limiter: limiter, Draining: deps.Draining,
+		PathPrefix: cfg.PathPrefix, AllowedOrigins: cfg.AllowedOrigins, Limiter: limiter, Health: deps.Health,
 		OperatorHosts: operatorHosts, Tracer: deps.Tracer,
 		Scheme: func(host string) string { return edge.Scheme(cfg.PublicScheme, cfg.Listen, host) },
 	}
@@ -321,6 +322,7 @@ func (s *Service) Serve(ctx context.Context, listener net.Listener, ready func()
 	background.Go(func() { s.live.Run(backgroundCtx) })
 	background.Go(func() { s.usage.Run(backgroundCtx, s.gateways, s.log) })
 	background.Go(func() { s.rebalance(backgroundCtx) })
+	background.Go(func() { s.evacuate(backgroundCtx) })
 	background.Go(func() { s.logins.Run(backgroundCtx) })
 	background.Go(func() { s.roster.Run(backgroundCtx) })
 	background.Go(func() { s.roster.Follow(backgroundCtx, s.gateways) })

@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
@@ -160,7 +161,7 @@ func TestLive_EvacuatesReplicaUntilItRegainsBus(t *testing.T) {
 		c := gw.Login(gatewaytest.OpenHost, "alice")
 		c.Send(`["REQ","s",{"limit":0}]`)
 		c.ExpectEOSE("s")
-		first, s := gw.NextSubscribe()
+		first, _ := gw.NextSubscribe()
 		preferred, fallback := gw.Fanouts[first], gw.Fanouts[1-first]
 		preferred.Publish(5, gatewaytest.NumberedEnvelope(t, 5))
 		expectNumbered(t, c, "s", 5)
@@ -168,7 +169,7 @@ func TestLive_EvacuatesReplicaUntilItRegainsBus(t *testing.T) {
 		c.Send(`["REQ","unanswered",{"limit":0}]`)
 		gatewaytest.Receive(t, preferred.Subscribed)
 
-		preferred.Link(t).SetBusDown(true)
+		gw.SetCondition("fanout", first, lifecycle.Degraded)
 		resumed, fresh := gatewaytest.Receive(t, fallback.Subscribed), gatewaytest.Receive(t, fallback.Subscribed)
 		if !resumed.GetMoved() {
 			resumed, fresh = fresh, resumed
@@ -176,9 +177,7 @@ func TestLive_EvacuatesReplicaUntilItRegainsBus(t *testing.T) {
 		require.Equal(t, int64(5), resumed.GetAfter().GetSeq())
 		require.False(t, fresh.GetMoved())
 		c.ExpectEOSE("unanswered")
-		removed := []uint64{gatewaytest.Receive(t, preferred.Unsubscribed), gatewaytest.Receive(t, preferred.Unsubscribed)}
-		require.Contains(t, removed, s.GetHandle())
-		preferred.Link(t).Deliver(6, gatewaytest.NumberedEnvelope(t, 6), s.GetHandle()) // stale handle
+		preferred.Publish(6, gatewaytest.NumberedEnvelope(t, 6)) // must not arrive twice
 		c.Send(`["CLOSE","unanswered"]`)
 		gatewaytest.Receive(t, fallback.Unsubscribed)
 		fallback.Publish(6, gatewaytest.NumberedEnvelope(t, 6))
@@ -188,7 +187,7 @@ func TestLive_EvacuatesReplicaUntilItRegainsBus(t *testing.T) {
 		gatewaytest.Receive(t, fallback.Subscribed)
 
 		preferred.OnSubscribe(nil)
-		preferred.Link(t).SetBusDown(false)
+		gw.SetCondition("fanout", first, lifecycle.Healthy)
 		gatewaytest.Receive(t, preferred.Subscribed)
 		gatewaytest.Receive(t, preferred.Subscribed)
 		gatewaytest.Receive(t, fallback.Unsubscribed)
@@ -253,9 +252,9 @@ func TestLive_UsesPreferredReplicaWhenAllLoseBus(t *testing.T) {
 		c.ExpectEOSE("s")
 		first, _ := gw.NextSubscribe()
 		preferred, fallback := gw.Fanouts[first], gw.Fanouts[1-first]
-		preferred.Link(t).SetBusDown(true)
+		gw.SetCondition("fanout", first, lifecycle.Degraded)
 		gatewaytest.Receive(t, fallback.Subscribed)
-		fallback.Link(t).SetBusDown(true)
+		gw.SetCondition("fanout", 1-first, lifecycle.Degraded)
 		gatewaytest.Receive(t, preferred.Subscribed)
 		preferred.Publish(6, gatewaytest.NumberedEnvelope(t, 6))
 		expectNumbered(t, c, "s", 6)

@@ -10,9 +10,18 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/protocol"
 )
 
-// load is what this gateway reports to the others.
-func (s *Service) load() replicas.Load {
-	busy := s.overload.Overloaded() || s.logins.Saturated()
+const (
+	// evacuationDelay gives the load balancer time to notice that a gateway has withdrawn, in seconds.
+	evacuationDelay = 10
+	// evacuationPercent is the part of a withdrawn gateway's connections that closes each second.
+	evacuationPercent = 10
+)
+
+// load is what this gateway reports to the others. It is busy during an outage, because a client that is
+// moved could not log in again.
+func (s *Service) load(deps Deps) replicas.Load {
+	canServe := deps.Ingest.CanWork() && deps.Fanout.CanWork() && deps.Search.CanWork()
+	busy := s.overload.Overloaded() || s.logins.Saturated() || !canServe
 	return replicas.Load{Connections: s.conns.Len(), Busy: busy}
 }
 
@@ -21,6 +30,32 @@ func (s *Service) rebalance(ctx context.Context) {
 	b := balance.Balancer{Move: s.moveSockets}
 	for s.cfg.RebalanceInterval > 0 && lifecycle.Sleep(ctx, s.cfg.RebalanceInterval) {
 		b.Round(time.Now(), s.conns.Len(), s.replicas.Others())
+	}
+}
+
+// evacuate asks the clients to reconnect while this gateway is broken and another is not, until ctx is done.
+// Most load balancers keep the open connections of a server that fails its readiness check.
+func (s *Service) evacuate(ctx context.Context) {
+	seconds := 0
+	for lifecycle.Sleep(ctx, lifecycle.UntilTick(time.Second)) {
+		// A draining gateway yields too, but has its own schedule.
+		if !s.replicas.Yields() || s.replicas.Condition() != lifecycle.Broken {
+			if seconds > 0 {
+				s.server.SetKeepAlivesEnabled(true)
+			}
+			seconds = 0
+			continue
+		}
+		seconds++
+		if seconds == 1 {
+			s.log.WarnContext(ctx, "withdrawing from the load balancer, because only other gateways can serve chat")
+			s.server.SetKeepAlivesEnabled(false)
+		}
+		if members := s.conns.Members(); seconds > evacuationDelay && len(members) > 0 {
+			for _, m := range members[:1+len(members)*evacuationPercent/100] {
+				m.Restart(time.Time{})
+			}
+		}
 	}
 }
 

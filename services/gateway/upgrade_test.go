@@ -34,10 +34,12 @@ type outcomeCounter struct {
 	outcomes chan string
 }
 
-func (c outcomeCounter) Add(_ context.Context, _ int64, opts ...metric.AddOption) {
+func (c outcomeCounter) Add(_ context.Context, n int64, opts ...metric.AddOption) {
 	labels := metric.NewAddConfig(opts).Attributes()
 	outcome, _ := labels.Value("outcome")
-	c.outcomes <- outcome.AsString()
+	if n > 0 {
+		c.outcomes <- outcome.AsString()
+	}
 }
 
 // The connection_limit outcome fires a capacity alert, which one client must not be able to do.

@@ -29,6 +29,7 @@ func Describe(cfg *Config) boot.Descriptor {
 		Summary:  "Verifies, stores and publishes events.",
 		Config:   cfg,
 		Database: boot.Database{Role: Role},
+		Prefers:  []string{"nats"},
 		Callers: rpc.Callers{
 			"gateway": {
 				ingestv1.IngestService_ServiceDesc.ServiceName,

@@ -22,6 +22,8 @@ func Describe(cfg *Config) boot.Descriptor {
 		Config:      cfg,
 		Database:    boot.Database{Role: Role},
 		Peers:       []string{"ingest"},
+		Requires:    []string{"object-store"},
+		Prefers:     []string{"ingest"},
 		UsesDataDir: true,
 		Callers: rpc.Callers{serviceauth.Operator: {
 			importerv1.FileService_ServiceDesc.ServiceName, importerv1.RepositoryService_ServiceDesc.ServiceName,

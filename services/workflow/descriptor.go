@@ -46,6 +46,7 @@ func Describe(cfg *Config) boot.Descriptor {
 		Config:   cfg,
 		Database: boot.Database{Role: Role},
 		Peers:    []string{"ingest"},
+		Prefers:  []string{"ingest"},
 		NATS: bus.Permissions{
 			Publish: []string{subject.Usage}, Subscribe: []string{subject.Committed, subject.Usage},
 		},
@@ -85,7 +86,9 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 	events := budget.New(env.Meter)
 	eng, err := engine.New(engine.Config{
 		MaxConcurrentRuns: cfg.MaxConcurrentRuns, RunRetention: cfg.RunRetention, WebhookAllow: cfg.WebhookAllow,
-	}, engine.Deps{DB: db, Relay: relay, Budget: events, Notify: notifier, Log: env.Log, Meter: env.Meter})
+	}, engine.Deps{
+		DB: db, Relay: relay, Budget: events, Notify: notifier, Log: env.Log, Meter: env.Meter, Yields: env.Replicas.Yields,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -21,6 +21,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/apiary-relay/apiary/pkg/platform/admin"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -53,7 +54,7 @@ func TestServer_ProbesReflectState(t *testing.T) {
 		require.Equal(t, http.StatusOK, code)
 	}
 	requireState(http.StatusServiceUnavailable, "starting")
-	h.SetReady()
+	h.SetStarted()
 	requireState(http.StatusOK, "ready")
 	select {
 	case <-h.Draining():
@@ -64,7 +65,7 @@ func TestServer_ProbesReflectState(t *testing.T) {
 	h.SetDraining()
 	<-h.Draining()
 	requireState(http.StatusServiceUnavailable, "draining")
-	h.SetReady()
+	h.SetStarted()
 	requireState(http.StatusServiceUnavailable, "draining")
 }
 
@@ -83,7 +84,7 @@ func TestHealth_ReportsOutageButStaysReady(t *testing.T) {
 			<-ctx.Done()
 			return ctx.Err()
 		})
-		h.SetReady()
+		h.SetStarted()
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		begin := time.Now()
@@ -109,6 +110,45 @@ func TestHealth_ReportsOutageButStaysReady(t *testing.T) {
 	})
 }
 
+func TestHealth_IsReadyOnceEachRequirementHasPassed(t *testing.T) {
+	for without, atStart := range map[lifecycle.Condition]lifecycle.Condition{
+		lifecycle.Healthy: lifecycle.Healthy, lifecycle.Degraded: lifecycle.Degraded, lifecycle.Broken: lifecycle.Unavailable,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newHealth(t, discard)
+			var failures atomic.Int64
+			failures.Store(1000)
+			h.Require("postgres", admin.Requirement{Without: without, Check: func(ctx context.Context) error {
+				if failures.Add(-1) >= 0 {
+					<-ctx.Done()
+				}
+				return ctx.Err()
+			}})
+			h.SetStarted()
+			go h.Run(t.Context(), func() {})
+			wait(t.Context(), time.Minute)
+			code, body := get(t, admin.NewServer(admin.Config{}, admin.Deps{Log: discard, Health: h}), "/readyz")
+			require.Equal(t, http.StatusServiceUnavailable, code)
+			require.Equal(t, "starting, waiting for postgres\n", body)
+			require.Equal(t, atStart, h.Condition())
+
+			failures.Store(0)
+			wait(t.Context(), 3*time.Second)
+			require.True(t, h.Ready())
+			failures.Store(1)
+			for range 50 {
+				wait(t.Context(), 110*time.Millisecond)
+				require.Equal(t, lifecycle.Healthy, h.Condition(), "one timeout proves nothing")
+			}
+
+			failures.Store(1000)
+			wait(t.Context(), 5*time.Second)
+			require.Equal(t, without, h.Condition())
+			require.True(t, h.Ready())
+		})
+	}
+}
+
 // A process closes its own dependencies during shutdown, so failed checks are expected.
 func TestHealth_NoWarningWhileDraining(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -125,7 +165,7 @@ func TestHealth_NoWarningWhileDraining(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- h.Run(ctx, func() {}) }()
 		synctest.Wait()
-		h.SetReady()
+		h.SetStarted()
 		h.SetDraining()
 		closed.Store(true)
 		wait(t.Context(), 9*time.Second)
@@ -198,7 +238,7 @@ func TestProbe(t *testing.T) {
 	addr := s.Addr().String()
 	require.NoError(t, admin.Probe(t.Context(), addr, "/healthz"))
 	require.ErrorIs(t, admin.Probe(t.Context(), addr, "/readyz"), admin.ErrUnhealthy)
-	h.SetReady()
+	h.SetStarted()
 	require.NoError(t, admin.Probe(t.Context(), addr, "/readyz"))
 
 	second := admin.NewServer(admin.Config{Listen: addr}, admin.Deps{Log: discard, Health: h})
@@ -232,7 +272,7 @@ func TestHealth_LogsOneErrorPerOutage(t *testing.T) {
 		go h.Run(t.Context(), func() {})
 		synctest.Wait()
 		require.NotContains(t, logged.String(), "WARN", "dependencies may still be starting")
-		h.SetReady()
+		h.SetStarted()
 		log := h.Logger()
 		for _, phase := range []struct {
 			down                      bool

@@ -2,8 +2,8 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"log/slog"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -13,92 +13,82 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 )
 
+// outageLogInterval is the minimum time between repeats of a warning during an outage.
+const outageLogInterval = 5 * time.Minute
+
 const (
-	checkInterval = 5 * time.Second
-	checkTimeout  = 3 * time.Second
-	// outageThreshold is how long a dependency must be down to be logged as an error. It is longer
-	// than a failover or an election.
-	outageThreshold = 30 * time.Second
-	// outageLogInterval is the minimum time between repeats of a warning during an outage.
-	outageLogInterval = 5 * time.Minute
+	stateStarting  = "starting"
+	stateReady     = "ready"
+	stateWithdrawn = "withdrawn"
+	stateDraining  = "draining"
 )
 
-// Check returns an error if a dependency is currently unusable. It must honor ctx.
-type Check func(ctx context.Context) error
-
-// Dependency is the result of the latest check of a dependency.
-type Dependency struct {
-	Name string `json:"name"`
-	// Up is false until the first check succeeds.
-	Up bool `json:"up"`
-	// Since is when Up last changed; zero before the first check.
-	Since time.Time `json:"since,omitzero"`
-	// Error describes the latest failure and is empty while Up. It must not be shown to clients.
-	Error string `json:"error,omitempty"`
-}
-
-// Health tracks the state of a process for probes and operators:
+// Health tracks the state of a process for probes, operators and its callers (ADR 215):
 //
-//	[starting] ── SetReady ──▶ [ready] ── SetDraining ──▶ [draining]
-//	     └───────────────────── SetDraining ─────────────────▲
+//	[starting] ── SetStarted, and each Requirement has passed once ──▶ [ready] ◀── Withdraws ──▶ [withdrawn]
 //
-// Readiness depends only on this state. Run checks dependencies in the background and reports them,
-// but they never affect readiness. Otherwise a database outage would remove every replica from the
-// load balancer and drop all open connections.
+// SetDraining leads from any state to [draining]. A check that fails later changes the Condition, but not the
+// state. Otherwise a database outage would remove every replica from the load balancer.
 //
 // All methods are safe for concurrent use.
 type Health struct {
+	// Withdraws, if set before Run, reports whether a ready process should leave its load balancer.
+	Withdraws func() bool
+
 	log      *slog.Logger
 	draining chan struct{}
-	degraded atomic.Bool // a check failed in the latest round
+	failing  atomic.Bool // the latest result of some check is a failure
 
-	mu         sync.Mutex
-	ready      bool                  // guarded by mu
-	isDraining bool                  // guarded by mu; set when draining is closed
-	checks     map[string][]Check    // guarded by mu
-	states     map[string]Dependency // guarded by mu
-	logged     map[string]slog.Level // highest level logged for the current state; guarded by mu
+	mu          sync.Mutex // guards the remaining fields
+	started     bool
+	isDraining  bool // set when draining is closed
+	monitors    []*monitor
+	states      map[string]Dependency
+	logged      map[string]slog.Level // highest level logged for the current state
+	onCondition func(lifecycle.Condition)
 }
 
-// NewHealth returns a Health in the starting state and registers the apiary_dependency_up gauge.
-// Both arguments are required.
+// NewHealth returns a Health in the starting state and registers its gauges. Both arguments are required.
 func NewHealth(log *slog.Logger, meter metric.Meter) (*Health, error) {
-	h := &Health{log: log, draining: make(chan struct{}), checks: map[string][]Check{}, states: map[string]Dependency{}}
-	h.logged = map[string]slog.Level{}
-	_, err := meter.Int64ObservableGauge("apiary_dependency_up",
+	h := &Health{
+		log: log, draining: make(chan struct{}), states: map[string]Dependency{}, logged: map[string]slog.Level{},
+		onCondition: func(lifecycle.Condition) {},
+	}
+	values := map[bool]int64{true: 1}
+	_, upErr := meter.Int64ObservableGauge("apiary_dependency_up",
 		metric.WithDescription("Whether the latest health check of the dependency succeeded (1) or failed (0)."),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 			for _, d := range h.Dependencies() {
-				up := int64(0)
-				if d.Up {
-					up = 1
-				}
-				o.Observe(up, metric.WithAttributes(attribute.String("dependency", d.Name)))
+				o.Observe(values[d.Up], metric.WithAttributes(attribute.String("dependency", d.Name)))
 			}
 			return nil
 		}))
-	if err != nil {
-		return nil, err
-	}
-	return h, nil
+	_, readyErr := meter.Int64ObservableGauge("apiary_ready",
+		metric.WithDescription("Whether the process passes (1) or fails (0) its readiness check."),
+		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
+			o.Observe(values[h.Ready()])
+			return nil
+		}))
+	return h, errors.Join(upErr, readyErr)
 }
 
 // Logger returns the logger for the rest of the process. While a dependency is down, it writes each
 // distinct warning at most every five minutes, so that failed retries do not bury the cause.
 func (h *Health) Logger() *slog.Logger {
 	return telemetry.SampledIf(h.log, outageLogInterval, func(level slog.Level) bool {
-		return level == slog.LevelWarn && h.degraded.Load()
+		return level == slog.LevelWarn && h.failing.Load()
 	})
 }
 
-// SetReady records that all components have started.
-func (h *Health) SetReady() {
+// SetStarted records that all components have started.
+func (h *Health) SetStarted() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.ready = true
+	h.started = true
 }
 
 // SetDraining records that the process is shutting down. It cannot be undone.
@@ -115,116 +105,64 @@ func (h *Health) SetDraining() {
 // when it closes.
 func (h *Health) Draining() <-chan struct{} { return h.draining }
 
-// Ready reports whether the process has started and is not draining.
-func (h *Health) Ready() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.ready && !h.isDraining
-}
+// Ready reports whether the state is "ready".
+func (h *Health) Ready() bool { return h.State() == stateReady }
 
-// State returns "starting", "ready" or "draining".
+// State returns "starting", "ready", "withdrawn" or "draining".
 func (h *Health) State() string {
 	h.mu.Lock()
-	defer h.mu.Unlock()
+	state := h.stateLocked()
+	h.mu.Unlock()
+	if state == stateReady && h.Withdraws != nil && h.Withdraws() {
+		return stateWithdrawn
+	}
+	return state
+}
+
+func (h *Health) stateLocked() string {
 	switch {
 	case h.isDraining:
-		return "draining"
-	case h.ready:
-		return "ready"
-	default:
-		return "starting"
+		return stateDraining
+	case !h.started || slices.ContainsFunc(h.monitors, (*monitor).isAwaited):
+		return stateStarting
 	}
+	return stateReady
 }
 
-// AddCheck registers a check that Run calls every five seconds. A dependency is up if all checks
-// with its name pass. name becomes a metric label, so it should be a constant such as "postgres".
-func (h *Health) AddCheck(name string, check Check) {
+// Condition returns the worst condition that the requirements result in.
+func (h *Health) Condition() lifecycle.Condition {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.checks[name] = append(h.checks[name], check)
-	h.states[name] = Dependency{Name: name}
+	return h.conditionLocked()
 }
 
-// Dependencies returns the state of all dependencies, sorted by name.
-func (h *Health) Dependencies() []Dependency {
+func (h *Health) conditionLocked() (worst lifecycle.Condition) {
+	if h.isDraining {
+		return lifecycle.Unavailable
+	}
+	for _, m := range h.monitors {
+		worst = max(worst, m.condition())
+	}
+	return worst
+}
+
+// ReportTo passes the condition to set, now and after each check. set must neither block nor call h.
+func (h *Health) ReportTo(set func(lifecycle.Condition)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return slices.SortedFunc(maps.Values(h.states), func(a, b Dependency) int { return strings.Compare(a.Name, b.Name) })
+	h.onCondition = set
+	set(h.conditionLocked())
 }
 
-// Run calls ready immediately and checks the dependencies until ctx is done.
-func (h *Health) Run(ctx context.Context, ready func()) error {
-	ready()
-	tick := time.NewTicker(checkInterval)
-	defer tick.Stop()
-	for {
-		h.checkAll(ctx)
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
+// explain returns the state and the requirements that do not pass, such as "starting, waiting for postgres".
+func (h *Health) explain() string {
+	parts := []string{h.State()}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, m := range h.monitors {
+		if m.isAwaited() || m.required && m.err != nil {
+			parts = append(parts, "waiting for "+m.name)
 		}
 	}
-}
-
-// checkAll runs all checks concurrently and waits for them.
-func (h *Health) checkAll(ctx context.Context) {
-	h.mu.Lock()
-	checks := maps.Clone(h.checks)
-	started := h.ready
-	h.mu.Unlock()
-	var wg sync.WaitGroup
-	var failed atomic.Bool
-	for name, list := range checks {
-		wg.Go(func() {
-			checkCtx, cancel := context.WithTimeout(ctx, checkTimeout)
-			defer cancel()
-			var err error
-			for _, check := range list {
-				if err = check(checkCtx); err != nil {
-					failed.Store(true)
-					break
-				}
-			}
-			if ctx.Err() == nil { // ignore failures caused by shutdown
-				h.record(ctx, name, started, err)
-			}
-		})
-	}
-	wg.Wait()
-	h.degraded.Store(failed.Load())
-}
-
-// record stores the result of a check and logs any change of state or severity. started reports
-// whether the process was ready when the check began.
-func (h *Health) record(ctx context.Context, name string, started bool, err error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	prev := h.states[name]
-	next := Dependency{Name: name, Up: err == nil, Since: prev.Since}
-	if err != nil {
-		next.Error = err.Error()
-	}
-	changed := prev.Since.IsZero() || prev.Up != next.Up
-	if changed {
-		next.Since = time.Now()
-	}
-	h.states[name] = next
-	level := slog.LevelInfo // failures are expected during startup and shutdown
-	if err != nil && started && !h.isDraining {
-		level = slog.LevelWarn
-		if time.Since(next.Since) >= outageThreshold {
-			level = slog.LevelError
-		}
-	}
-	if !changed && level <= h.logged[name] {
-		return
-	}
-	h.logged[name] = level
-	if err != nil {
-		h.log.LogAttrs(ctx, level, "dependency is down",
-			slog.String("dependency", name), slog.Time("since", next.Since), slog.Any("error", err))
-	} else {
-		h.log.LogAttrs(ctx, level, "dependency is up", slog.String("dependency", name))
-	}
+	return strings.Join(parts, ", ")
 }

@@ -121,7 +121,7 @@ func (s *Server) Handler() http.Handler {
 		if s.deps.Health.Ready() {
 			code = http.StatusOK
 		}
-		writeText(w, code, s.deps.Health.State())
+		writeText(w, code, s.deps.Health.explain())
 	})
 	mux.HandleFunc("GET /statusz", s.checkHost(s.statusz))
 	if s.deps.Metrics != nil {

@@ -46,7 +46,7 @@ type Config struct {
 	telemetry.Config `embed:"" group:"Observability"`
 	Admin            admin.Config  `embed:"" prefix:"admin." group:"Observability"`
 	Drain            DrainConfig   `embed:"" prefix:"drain." group:"Startup and shutdown"`
-	StartTimeout     time.Duration `help:"Maximum time for the process to become ready." default:"1m" group:"Startup and shutdown" advanced:""`
+	StartTimeout     time.Duration `help:"Maximum time for the process to start its components." default:"1m" group:"Startup and shutdown" advanced:""`
 	// QuietFailure makes Serve return a fatal error without logging it, so that an interactive program
 	// can print it as plain text.
 	QuietFailure bool `kong:"-"`
@@ -217,8 +217,10 @@ func processGroup(
 		DrainTimeout: cfg.Drain.Timeout,
 		Log:          proc.Log,
 		OnReady: func() {
-			proc.Health.SetReady()
-			proc.Log.LogAttrs(ctx, slog.LevelInfo, "ready")
+			proc.Health.SetStarted()
+			if proc.Health.Ready() { // otherwise Health logs this when the dependencies have responded
+				proc.Log.LogAttrs(ctx, slog.LevelInfo, "ready")
+			}
 		},
 		OnDraining: func() {
 			proc.Health.SetDraining()

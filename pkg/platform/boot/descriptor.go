@@ -30,8 +30,12 @@ type Descriptor struct {
 	Database Database
 	// Peers names the services that this service calls.
 	Peers []string
+	// Requires names the dependencies that a replica cannot work without, apart from its database: peers and
+	// entries of Env.Checks. Prefers names those without which a part of its work is late or fails, and may
+	// include "nats". Work avoids a replica that lacks either, while another replica has it.
+	Requires, Prefers []string
 	// RetiredKeysFrom names the peer that tells a service without a database which service keys are retired.
-	// That peer can make the service exit, so it must be a peer that the service cannot work without.
+	// That peer can make the service exit, so it must be in Requires.
 	RetiredKeysFrom string
 	// Callers lists the gRPC methods that each other service, or the operator, may call. All other
 	// calls are denied, except for HTTP requests from the gateway.
@@ -82,9 +86,8 @@ type Env struct {
 	// Draining is closed when the instance starts to drain. The service must then end its long-lived
 	// streams, because the gRPC server waits for them before the service's Drain is called.
 	Draining <-chan struct{}
-	// Unready is closed when the process starts to fail readiness checks, which is the drain delay
-	// before Draining. It is nil if the process has no health state.
-	Unready <-chan struct{}
+	// Health is the state of the process. It is nil in tests.
+	Health *admin.Health
 }
 
 // Database specifies how a service accesses Postgres.
@@ -107,6 +110,9 @@ type Pool interface {
 	lifecycle.Service
 	// Ping reports whether the database is usable.
 	Ping(ctx context.Context) error
+	// Reach reports whether this replica gets a response from a migrated database. Unlike Ping, it ignores a
+	// busy pool and the faults that all replicas share, such as a full disk.
+	Reach(ctx context.Context) error
 	// IsCrowded reports whether most connections are in use.
 	IsCrowded() bool
 	// AddProbes adds the checks of the connection's security to r.

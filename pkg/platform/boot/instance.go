@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/nats-io/nats.go"
 	"github.com/prometheus/client_golang/prometheus"
@@ -27,7 +28,7 @@ type Host struct {
 	RPC rpc.Deps
 	// Auth must have a key if the service has peers, and trusted keys unless it is public.
 	Auth serviceauth.Config
-	// Health, if set, receives the Postgres and NATS checks and controls the gRPC health status.
+	// Health, if set, receives the dependency checks and controls the gRPC health status.
 	Health *admin.Health
 	// Metrics, if set, supplies the values for Descriptor.Stats.
 	Metrics prometheus.Gatherer
@@ -64,6 +65,8 @@ type Instance struct {
 	env        Env
 	group      *lifecycle.Group
 	components []lifecycle.Service
+	// keysChecked is set when the service keys have been compared with the retired ones.
+	keysChecked atomic.Bool
 }
 
 // NewInstance builds the service that d describes. It succeeds even if Postgres, NATS or the peers
@@ -82,15 +85,13 @@ func NewInstance(ctx context.Context, d Descriptor, h Host) (*Instance, error) {
 			Shared:   h.Shared,
 			Peers:    map[string]*rpc.Peers{},
 			Draining: draining,
+			Health:   h.Health,
 			Checks:   map[string]admin.Check{},
 
 			TracerProvider: h.RPC.TracerProvider,
 			Credentials:    h.RPC.Credentials,
 		},
 		group: lifecycle.NewGroup(lifecycle.Config{OnDraining: func() { close(draining) }}),
-	}
-	if h.Health != nil {
-		inst.env.Unready = h.Health.Draining()
 	}
 	if d.UsesDataDir {
 		inst.env.DataDir = filepath.Join(h.DataDir, d.Name)
@@ -112,7 +113,7 @@ func NewInstance(ctx context.Context, d Descriptor, h Host) (*Instance, error) {
 	if !d.Public {
 		inst.add("grpc", inst.newServer(d, h)) //nolint:contextcheck // the server gets its context in Run
 	}
-	inst.addChecks(h.Health)
+	inst.addChecks(d, h)
 	return inst, nil
 }
 
@@ -163,18 +164,28 @@ func (i *Instance) connect(ctx context.Context, d Descriptor, h Host) (err error
 		}
 		return nil
 	}))
-	i.add("service keys", lifecycle.Func(i.requireCurrentKeys))
+	i.add("service keys", lifecycle.Func(func(ctx context.Context, ready func()) error {
+		return i.requireCurrentKeys(ctx, i.env.Peers[d.RetiredKeysFrom], ready)
+	}))
 	return nil
 }
 
-// requireCurrentKeys runs after the database and the peers have said which service keys are retired.
+// requireCurrentKeys learns the retired service keys from source, or from the database if source is nil.
 // Settings from before a rotation fail the start, so that a rollout stops while the old replicas serve.
 // A running replica fails only if its own key is retired, because a rolling rotation retires keys that
 // the other replicas still list.
-func (i *Instance) requireCurrentKeys(ctx context.Context, ready func()) error {
+func (i *Instance) requireCurrentKeys(ctx context.Context, source *rpc.Peers, ready func()) error {
+	if source != nil && len(source.Live()) == 0 {
+		ready() // the replica starts, so that it can report what it lacks
+		if err := source.Await(ctx, 1); err != nil {
+			return nil //nolint:nilerr // the replica is stopping
+		}
+		ready = func() {}
+	}
 	if err := i.env.Credentials.CheckCurrent(); err != nil {
 		return ConfigError(err)
 	}
+	i.keysChecked.Store(true)
 	ready()
 	select {
 	case <-i.env.Credentials.OwnKeyRetired():
@@ -222,20 +233,6 @@ func (i *Instance) addReporter(d Descriptor, h Host) {
 	}
 	i.env.Status = r
 	i.add("status", r)
-}
-
-// addChecks registers the dependency checks. health may be nil.
-func (i *Instance) addChecks(health *admin.Health) {
-	if i.env.DB != nil {
-		i.env.Checks["postgres"] = i.env.DB.Ping
-	}
-	i.env.Checks["nats"] = i.env.Bus.Check
-	for name, check := range i.env.Checks {
-		i.env.Status.Checks[name] = check
-		if health != nil {
-			health.AddCheck(name, check)
-		}
-	}
 }
 
 func (i *Instance) add(name string, component lifecycle.Service) {

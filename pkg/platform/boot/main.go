@@ -89,15 +89,11 @@ func Main(d Descriptor, db Connector) {
 	os.Exit(run(d.Name, &struct{}{}, opts, os.Args[1:], stdStreams(), serviceCommand(d.Name, flags, build)))
 }
 
-// standalone builds an instance that reports the health of its peers and closes its connections
-// when it stops.
+// standalone builds an instance that closes its connections when it stops.
 func standalone(ctx context.Context, d Descriptor, host Host) (lifecycle.Service, error) {
 	inst, err := NewInstance(ctx, d, host)
 	if err != nil {
 		return nil, err
-	}
-	for name, peers := range inst.env.Peers {
-		host.Health.AddCheck(name, peers.Check)
 	}
 	group := lifecycle.NewGroup(lifecycle.Config{})
 	group.Add("connections", lifecycle.OnStop(func() error {

@@ -15,22 +15,24 @@ import (
 )
 
 // startPair returns two replicas that know each other. The second leaves when leaving is closed.
-func startPair(t *testing.T, leaving <-chan struct{}) (a, b *replicas.Set) {
+func startPair(t *testing.T, leaving <-chan struct{}, second lifecycle.Condition) (a, b *replicas.Set) {
 	t.Helper()
 	nats := bustest.NewBus(t)
 	a = replicas.NewSet("search", nats, nil, slog.New(slog.DiscardHandler))
 	b = replicas.NewSet("search", nats, leaving, slog.New(slog.DiscardHandler))
+	b.Condition = func() lifecycle.Condition { return second }
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() { _ = a.Run(t.Context(), func() {}) })
 	running.Go(func() { _ = b.Run(t.Context(), func() {}) })
-	require.Eventually(t, func() bool { return len(a.Others())+len(b.Others()) == 2 }, time.Minute, time.Millisecond)
+	met := func() bool { return len(a.Others())+len(b.Others()) == 2 || b.Yields() }
+	require.Eventually(t, met, time.Minute, time.Millisecond)
 	return a, b
 }
 
 func TestSet_GivesWorkToOneReplica(t *testing.T) {
 	t.Parallel()
-	a, b := startPair(t, nil)
+	a, b := startPair(t, nil, lifecycle.Healthy)
 	for community := range tenant.ID(100) {
 		require.NotEqual(t, a.Owns(community), b.Owns(community))
 		job := lifecycle.Job{Name: community.String()}
@@ -41,10 +43,21 @@ func TestSet_GivesWorkToOneReplica(t *testing.T) {
 func TestSet_TakesOverFromAReplicaThatLeaves(t *testing.T) {
 	t.Parallel()
 	leaving := make(chan struct{})
-	a, _ := startPair(t, leaving)
+	a, _ := startPair(t, leaving, lifecycle.Healthy)
 	close(leaving)
 	require.Eventually(t, func() bool { return len(a.Others()) == 0 }, time.Minute, 10*time.Millisecond)
 	for community := range tenant.ID(100) {
 		require.True(t, a.Owns(community))
+	}
+}
+
+func TestSet_GivesNoWorkToABrokenReplica(t *testing.T) {
+	t.Parallel()
+	a, b := startPair(t, nil, lifecycle.Broken)
+	require.Empty(t, a.Others())
+	require.False(t, a.Yields())
+	for community := range tenant.ID(100) {
+		require.True(t, a.Owns(community))
+		require.False(t, b.Owns(community))
 	}
 }

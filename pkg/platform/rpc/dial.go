@@ -121,7 +121,7 @@ func withDeadline(
 // for dropping a transport that is established but unresponsive.
 type link struct {
 	deps  Deps
-	heard atomic.Bool // set whenever bytes arrive
+	reads atomic.Uint64 // counts the reads that returned bytes
 
 	mu   sync.Mutex
 	conn net.Conn // guarded by mu
@@ -132,7 +132,7 @@ func (l *link) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn = heardConn{conn, &l.heard}
+	conn = heardConn{conn, &l.reads}
 	l.mu.Lock()
 	l.conn = conn
 	l.mu.Unlock()
@@ -166,16 +166,16 @@ func (l *link) disconnect() {
 	}
 }
 
-// heardConn sets a flag whenever it receives bytes.
+// heardConn counts the reads that return bytes.
 type heardConn struct {
 	net.Conn
-	heard *atomic.Bool
+	reads *atomic.Uint64
 }
 
 func (c heardConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 {
-		c.heard.Store(true)
+		c.reads.Add(1)
 	}
 	return n, err
 }

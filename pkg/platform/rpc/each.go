@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"sync"
 	"time"
 )
 
@@ -14,38 +13,50 @@ const initialReconnectBackoff = 50 * time.Millisecond
 //
 // removed is closed when the replica leaves the live set; run may finish its work first. If run
 // returns while the replica is live, it is restarted immediately, so it must do its own backoff
-// (see Reconnect).
+// (see Reconnect). A replica that returns to the live set gets a new goroutine at once, because the
+// old one may be waiting to hand over its work.
 func (p *Peers) Each(ctx context.Context, run func(ctx context.Context, peer Peer, removed <-chan struct{})) {
 	changed := p.Subscribe()
-	exited := make(chan string)
-	workers := make(map[string]func()) // by peer name; the function closes the removed channel
+	exited := make(chan *worker)
+	workers := make(map[string]*worker) // of the live peers, by name
+	running := 0
 	for ctx.Err() == nil {
-		for name, remove := range workers {
+		for name, w := range workers {
 			if _, live := p.Get(name); !live {
-				remove()
+				close(w.removed)
+				delete(workers, name)
 			}
 		}
 		for _, peer := range p.Live() {
 			if workers[peer.Name] != nil {
 				continue
 			}
-			removed := make(chan struct{})
-			workers[peer.Name] = sync.OnceFunc(func() { close(removed) })
+			w := &worker{name: peer.Name, removed: make(chan struct{})}
+			workers[peer.Name] = w
+			running++
 			go func() {
-				run(ctx, peer, removed)
-				exited <- peer.Name
+				run(ctx, peer, w.removed)
+				exited <- w
 			}()
 		}
 		select {
-		case name := <-exited:
-			delete(workers, name)
+		case w := <-exited:
+			running--
+			if workers[w.name] == w {
+				delete(workers, w.name)
+			}
 		case <-changed:
 		case <-ctx.Done():
 		}
 	}
-	for range workers {
+	for range running {
 		<-exited
 	}
+}
+
+type worker struct {
+	name    string
+	removed chan struct{}
 }
 
 // Reconnect calls connect repeatedly until it reports done, ctx is done or removed is closed.

@@ -18,7 +18,7 @@ func TestEach_RunsOneGoroutinePerReplica(t *testing.T) {
 			p.mu.Lock()
 			clear(p.peers)
 			for _, name := range names {
-				p.peers[name] = &peer{name: name, live: true}
+				p.peers[name] = &peer{name: name}
 			}
 			p.publishLocked()
 			p.mu.Unlock()
@@ -66,7 +66,7 @@ func TestEach_RunsOneGoroutinePerReplica(t *testing.T) {
 		setLive("b")
 		require.Equal(t, map[string]int{"slow": 1, "b": 1}, active())
 		setLive("b", "slow") // returns before its goroutine has exited
-		require.Equal(t, 1, starts["slow"])
+		require.Equal(t, map[string]int{"slow": 2, "b": 1}, active())
 		close(linger)
 		synctest.Wait()
 		require.Equal(t, map[string]int{"slow": 1, "b": 1}, active())

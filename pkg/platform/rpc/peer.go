@@ -41,7 +41,7 @@ var (
 //	     ▲             │
 //	     └─────────────┘  transport lost, or replica silent for too long
 //
-// live and retiring are guarded by Peers.mu.
+// condition, demoteAt and retiring are guarded by Peers.mu.
 type peer struct {
 	name    string
 	owner   *Peers
@@ -56,8 +56,9 @@ type peer struct {
 	ctx    context.Context // canceled when the peer is removed
 	cancel context.CancelFunc
 
-	live     bool
-	retiring *time.Timer // set while the address is missing from DNS
+	condition lifecycle.Condition
+	demoteAt  time.Time   // set while the peer is live although another is in a better condition
+	retiring  *time.Timer // set while the address is missing from DNS
 }
 
 func newPeer(ctx context.Context, name string, owner *Peers) (*peer, error) {
@@ -69,6 +70,7 @@ func newPeer(ctx context.Context, name string, owner *Peers) (*peer, error) {
 		return nil, err
 	}
 	q := &peer{name: name, owner: owner, conn: conn, health: healthpb.NewHealthClient(conn), link: l, waiters: ws}
+	q.condition = lifecycle.Unavailable
 	q.ctx, q.cancel = context.WithCancel(ctx)
 	return q, nil
 }
@@ -92,13 +94,13 @@ func (q *peer) reinstate() {
 func (q *peer) run() {
 	defer func() {
 		q.cancel()
-		q.owner.setLive(q, false, "stopped")
+		q.owner.setCondition(q, lifecycle.Unavailable, "stopped")
 		_ = q.conn.Close() // fails only if already closed
 		q.owner.remove(q)
 	}()
 	for q.connect() {
 		q.waits.reset()
-		q.owner.setLive(q, false, q.supervise().Error())
+		q.owner.setCondition(q, lifecycle.Unavailable, q.supervise().Error())
 		if !lifecycle.Sleep(q.ctx, healthRetryDelay) {
 			return
 		}
@@ -160,7 +162,7 @@ func (q *peer) watchHealth(ctx context.Context) error {
 	for err == nil {
 		var resp *healthpb.HealthCheckResponse
 		if resp, err = stream.Recv(); err == nil {
-			q.owner.setLive(q, resp.GetStatus() == healthpb.HealthCheckResponse_SERVING, "health watch")
+			q.owner.setCondition(q, conditionOf(resp), "health watch")
 		}
 	}
 	return fmt.Errorf("watch health: %w", err)
@@ -173,9 +175,11 @@ func (q *peer) awaitSilence(ctx context.Context, pings chan<- struct{}) bool {
 	cfg := q.owner.cfg
 	q.silence.Store(0)
 	quiet := 0
+	var seen uint64
 	for intervals := 1; lifecycle.Sleep(ctx, lifecycle.UntilTick(time.Duration(intervals)*cfg.PingInterval)); {
 		quiet += intervals
-		if q.link.heard.Swap(false) {
+		if reads := q.link.reads.Load(); reads != seen {
+			seen = reads
 			q.silence.Store(0)
 			quiet = 0
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -14,7 +13,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 )
 
 // PeersConfig configures discovery and health checking for a service's replicas. Zero durations
@@ -36,8 +36,6 @@ const (
 	defaultPingTimeout     = 1500 * time.Millisecond
 	defaultResolveInterval = 2 * time.Second
 
-	// discoveryTimeout is how long Run delays readiness while DNS targets have no live replica.
-	discoveryTimeout = 5 * time.Second
 	// resolveRetryDelay is the delay after a failed DNS lookup. It is short so that a lost packet does
 	// not slow down startup.
 	resolveRetryDelay = 250 * time.Millisecond
@@ -61,17 +59,20 @@ type Peer struct {
 	Conn *grpc.ClientConn
 	// Waits measures the calls on Conn. It starts over when Conn reconnects.
 	Waits *WaitMeter
+
+	condition lifecycle.Condition
 }
 
-// Peers tracks the live replicas of a service. A replica is live while it is connected and
-// reports SERVING. Users of Peers need no failure detector of their own.
+// Peers tracks the live replicas of a service. A replica is live while it is connected, and no other
+// replica reports a better lifecycle.Condition. Users of Peers need no failure detector of their own.
 //
 //   - A crashed replica is removed immediately.
 //   - A slow replica stays, as long as anything arrives from it.
 //   - A silent replica is removed within PingInterval + PingTimeout (1.75 s by default), and its
 //     pending calls fail. If no other replica responds either, it gets ten times as long. A replica with
 //     no pending work gets five seconds more; see [WaitsWhile].
-//   - A draining replica is removed, but its connection keeps working.
+//   - A draining replica is removed, but its connection keeps working. So is a replica that has been in a
+//     worse condition than another for two seconds.
 //
 // Peers is a lifecycle.Service and is safe for concurrent use. Run must be called only once.
 type Peers struct {
@@ -80,8 +81,6 @@ type Peers struct {
 	targets []target
 	http    *http.Transport
 	lookup  lookupFunc
-	// discoveryTimeout is overridden in tests.
-	discoveryTimeout time.Duration
 
 	next atomic.Uint64 // round robin
 	live atomic.Pointer[[]Peer]
@@ -120,9 +119,7 @@ func NewPeers(cfg PeersConfig, deps Deps) (*Peers, error) {
 	if cfg.ResolveInterval <= 0 {
 		cfg.ResolveInterval = defaultResolveInterval
 	}
-	p := &Peers{
-		cfg: cfg, deps: deps.withDefaults(), lookup: lookupDNS, discoveryTimeout: discoveryTimeout, peers: map[string]*peer{},
-	}
+	p := &Peers{cfg: cfg, deps: deps.withDefaults(), lookup: lookupDNS, peers: map[string]*peer{}}
 	p.http = newHTTPTransport(deps)
 	p.live.Store(&[]Peer{})
 	for _, t := range cfg.Targets {
@@ -188,27 +185,6 @@ func (p *Peers) Subscribe() <-chan struct{} {
 	return ch
 }
 
-// Check returns nil if a replica is live. Otherwise it calls one replica to find the cause.
-func (p *Peers) Check(ctx context.Context) error {
-	if len(p.Live()) > 0 {
-		return nil
-	}
-	p.mu.Lock()
-	peers := slices.Collect(maps.Values(p.peers))
-	p.mu.Unlock()
-	if len(peers) == 0 {
-		return fmt.Errorf("no replica found; check --%s.targets", p.deps.Service)
-	}
-	resp, err := peers[0].health.Check(ctx, &healthpb.HealthCheckRequest{})
-	if err == nil && resp.GetStatus() != healthpb.HealthCheckResponse_SERVING {
-		err = errors.New("starting or draining")
-	}
-	if err != nil {
-		return fmt.Errorf("no healthy replica in --%s.targets: %s: %w", p.deps.Service, peers[0].name, err)
-	}
-	return nil
-}
-
 // Await blocks until at least n peers are live or ctx is done. It polls, and is intended only for
 // startup and tests.
 func (p *Peers) Await(ctx context.Context, n int) error {
@@ -225,9 +201,7 @@ func (p *Peers) Await(ctx context.Context, n int) error {
 }
 
 // Run maintains the live set until ctx is done and then closes all connections.
-//
-// With only static targets, it calls ready immediately. With DNS targets, it first waits up to five
-// seconds for a live replica, so that a new process does not receive requests it cannot forward.
+// It calls ready immediately.
 func (p *Peers) Run(ctx context.Context, ready func()) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -237,20 +211,13 @@ func (p *Peers) Run(ctx context.Context, ready func()) error {
 	if err := p.apply(ctx, &wg, p.static()); err != nil {
 		return err
 	}
-	if ready == nil {
-		ready = func() {}
+	if ready != nil {
+		ready()
 	}
 	if !p.dynamic() {
-		ready()
 		<-ctx.Done()
 		return nil
 	}
-	wg.Go(func() {
-		waitCtx, cancel := context.WithTimeout(ctx, p.discoveryTimeout)
-		defer cancel()
-		_ = p.Await(waitCtx, 1) // become ready even if no replica is found
-		ready()
-	})
 	for tick := time.NewTimer(0); ; {
 		select {
 		case <-ctx.Done():
@@ -304,21 +271,21 @@ func (p *Peers) apply(ctx context.Context, wg *sync.WaitGroup, names []string) e
 	return nil
 }
 
-// setLive records q's health and logs any change.
-func (p *Peers) setLive(q *peer, live bool, reason string) {
+// setCondition records q's condition and logs any change.
+func (p *Peers) setCondition(q *peer, c lifecycle.Condition, reason string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if q.live == live {
+	if q.condition == c {
 		return
 	}
-	q.live = live
+	q.condition = c
 	p.publishLocked()
 	level := slog.LevelInfo
-	if !live && q.ctx.Err() == nil { // do not warn during local shutdown
+	if c != lifecycle.Healthy && q.ctx.Err() == nil { // do not warn during local shutdown
 		level = slog.LevelWarn
 	}
 	p.deps.Log.LogAttrs(q.ctx, level, "peer changed",
-		slog.String("peer", q.name), slog.Bool("live", live), slog.String("reason", reason))
+		slog.String("peer", q.name), slog.String("condition", c.String()), slog.String("reason", reason))
 }
 
 // hasSuspect reports whether a live replica has left a ping unanswered.
@@ -326,19 +293,19 @@ func (p *Peers) hasSuspect() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, q := range p.peers {
-		if q.live && q.silence.Load() > 1 {
+		if q.isAvailable() && q.silence.Load() > 1 {
 			return true
 		}
 	}
 	return false
 }
 
-// hasSubstitute reports whether a replica other than q is live and answers its pings promptly.
+// hasSubstitute reports whether a replica other than q can work and answers its pings promptly.
 func (p *Peers) hasSubstitute(q *peer) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, other := range p.peers {
-		if other != q && other.live && other.retiring == nil && other.silence.Load() <= 1 {
+		if other != q && other.isAvailable() && other.condition < lifecycle.Broken && other.silence.Load() <= 1 {
 			return true
 		}
 	}
@@ -358,12 +325,7 @@ func (p *Peers) remove(q *peer) {
 // publishLocked updates the snapshot and notifies subscribers if it changed. The caller must hold
 // mu.
 func (p *Peers) publishLocked() {
-	live := make([]Peer, 0, len(p.peers))
-	for _, q := range p.peers {
-		if q.live && q.retiring == nil {
-			live = append(live, Peer{Name: q.name, Conn: q.conn, Waits: &q.waits})
-		}
-	}
+	live := p.chooseLocked()
 	slices.SortFunc(live, func(a, b Peer) int { return strings.Compare(a.Name, b.Name) })
 	if slices.Equal(live, p.Live()) {
 		return

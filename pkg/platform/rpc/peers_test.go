@@ -340,49 +340,18 @@ func TestPeers_DNSDiscovery(t *testing.T) {
 	require.Same(t, retired.Conn, reinstated.Conn, "a peer that returns within the grace period keeps its connection")
 }
 
-// The first lookup fails, and must be retried without waiting for ResolveInterval.
-func TestPeers_ReadinessWaitsForDiscovery(t *testing.T) {
+func TestPeers_RetriesAFailedLookupSoon(t *testing.T) {
 	s := start(t, ServerConfig{Listen: "127.0.0.1:0"}, ServerOptions{})
 	address, port := splitPort(t, s.Addr().String())
-	for name, c := range map[string]struct {
-		resolves         bool
-		discoveryTimeout time.Duration
-	}{
-		"replica found":       {resolves: true, discoveryTimeout: time.Hour},
-		"discovery times out": {discoveryTimeout: 10 * time.Millisecond},
-	} {
-		t.Run(name, func(t *testing.T) {
-			p, err := NewPeers(PeersConfig{Targets: []string{"dns:///search:" + port}, ResolveInterval: time.Hour}, Deps{})
-			require.NoError(t, err)
-			dns, lookedUp := &fakeDNS{}, make(chan struct{}, 1)
-			p.discoveryTimeout = c.discoveryTimeout
-			p.lookup = func(ctx context.Context, host string) ([]netip.Addr, error) {
-				defer func() {
-					select {
-					case lookedUp <- struct{}{}:
-					default:
-					}
-				}()
-				return dns.lookup(ctx, host)
-			}
-			ctx, cancel := context.WithCancel(t.Context())
-			ready, done := make(chan struct{}), make(chan error, 1)
-			go func() { done <- p.Run(ctx, func() { close(ready) }) }()
-			<-lookedUp
-			if c.resolves {
-				select {
-				case <-ready:
-					require.Fail(t, "ready before any replica was live")
-				default:
-				}
-				dns.set(address)
-			}
-			<-ready
-			require.Equal(t, c.resolves, len(p.Live()) == 1)
-			cancel()
-			require.NoError(t, <-done)
-		})
+	p, err := NewPeers(PeersConfig{Targets: []string{"dns:///search:" + port}, ResolveInterval: time.Hour}, Deps{})
+	require.NoError(t, err)
+	dns := &fakeDNS{}
+	p.lookup = func(ctx context.Context, host string) ([]netip.Addr, error) {
+		defer dns.set(address)
+		return dns.lookup(ctx, host)
 	}
+	startPeers(t, p)
+	require.NoError(t, p.Await(t.Context(), 1))
 }
 
 func TestNewPeers_RejectsInvalidTargets(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 )
 
@@ -55,8 +56,9 @@ type Server struct {
 	http      *http.Server // nil unless HandleHTTP was called
 	deniedLog *slog.Logger
 
-	mu   sync.Mutex
-	addr net.Addr // guarded by mu; nil until the network listener is open
+	mu        sync.Mutex
+	addr      net.Addr            // guarded by mu; nil until the network listener is open
+	condition lifecycle.Condition // guarded by mu
 }
 
 // withCommunity puts the request's community in the context, for logs and fair queues.
@@ -95,7 +97,6 @@ func NewServer(cfg ServerConfig, opts ServerOptions) *Server {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minClientPing, PermitWithoutStream: true}),
 	)
 	healthpb.RegisterHealthServer(s.grpc, healthServer{s.health, opts.Credentials})
-	s.health.Shutdown() // NOT_SERVING until Run listens
 	return s
 }
 
@@ -135,7 +136,6 @@ func (s *Server) Run(ctx context.Context, ready func()) error {
 			served <- err
 		}()
 	}
-	s.setServing()
 	ready()
 
 	draining := s.opts.Draining
@@ -181,15 +181,6 @@ func (s *Server) Drain(ctx context.Context) error {
 		s.grpc.Stop() // makes GracefulStop return
 		<-stopped
 		return fmt.Errorf("wait for open calls: %w", ctx.Err())
-	}
-}
-
-// setServing reports SERVING for the server and for each registered service.
-func (s *Server) setServing() {
-	s.health.Resume()
-	s.health.SetServingStatus("", healthpb.HealthCheckResponse_SERVING)
-	for name := range s.grpc.GetServiceInfo() {
-		s.health.SetServingStatus(name, healthpb.HealthCheckResponse_SERVING)
 	}
 }
 

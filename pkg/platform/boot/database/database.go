@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
@@ -106,6 +107,7 @@ type checkedPool struct {
 	credentials *serviceauth.Credentials               // may be nil
 	register    func(context.Context, *pgx.Conn) error // set by RequireKeys
 	registered  atomic.Bool
+	migrated    atomic.Bool // Reach has found the schema current
 }
 
 func (p *checkedPool) fail(err error) {
@@ -160,6 +162,28 @@ func (p *checkedPool) Close() {
 	if p.standby != nil {
 		p.standby.Close()
 	}
+}
+
+// Reach implements boot.Pool.
+func (p *checkedPool) Reach(ctx context.Context) error {
+	if !p.migrated.Load() {
+		if err := migrate.CheckSchema(ctx, p.Pool); err != nil {
+			return err
+		}
+		p.migrated.Store(true)
+	}
+	if p.Stat().AcquiredConns() < p.cfg.MaxConns {
+		return p.Pool.Ping(ctx)
+	}
+	// Both an overload and a silent server exhaust the pool. Only a new connection tells them apart.
+	conn, err := pgconn.ConnectConfig(ctx, &p.Config().ConnConfig.Config)
+	if err == nil {
+		return conn.Close(ctx)
+	}
+	if _, responded := errors.AsType[*pgconn.PgError](err); responded { // for example, "too many clients"
+		return nil
+	}
+	return err
 }
 
 // Ping fails if the server is unreachable, commits are blocked on a synchronous standby, or a

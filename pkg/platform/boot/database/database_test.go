@@ -86,7 +86,7 @@ func TestServiceKeys_AreRetiredInARunningReplica(t *testing.T) {
 	require.Empty(t, pool.(*checkedPool).failure, "a rolling rotation must not stop the running replicas")
 }
 
-// The chart's evaluation mode migrates only after its pods are ready.
+// The chart's evaluation mode migrates while its pods start.
 func TestRequireKeys_WaitsForMigrations(t *testing.T) {
 	admin := pgtest.New(t)
 	_, err := admin.Exec(t.Context(), `
@@ -97,4 +97,23 @@ INSERT INTO audit.signing_keys VALUES ('\x0a', 'current'); ALTER TABLE audit.sig
 	_, err = admin.Exec(t.Context(), `ALTER TABLE audit.later RENAME TO signing_keys`)
 	require.NoError(t, err)
 	require.ErrorIs(t, pool.Ping(t.Context()), keystate.ErrNotCurrent)
+}
+
+func TestReach_WaitsForMigrations(t *testing.T) {
+	_, err := pgtest.New(t).Exec(t.Context(),
+		`DELETE FROM public.apiary_migrations WHERE version_id = (SELECT max(version_id) FROM public.apiary_migrations)`)
+	require.NoError(t, err)
+	pool, _ := replicaWithKey(t, "0a", "")
+	require.ErrorContains(t, pool.Reach(t.Context()), "apiary migrate up")
+}
+
+func TestReach_IgnoresAnExhaustedPool(t *testing.T) {
+	pool, _ := replicaWithKey(t, "0a", "")
+	require.NoError(t, pool.Reach(t.Context()))
+	for range pool.cfg.MaxConns {
+		conn, err := pool.Acquire(t.Context())
+		require.NoError(t, err)
+		t.Cleanup(conn.Release)
+	}
+	require.NoError(t, pool.Reach(t.Context()))
 }

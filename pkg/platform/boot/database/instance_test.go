@@ -6,7 +6,9 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	metricnoop "go.opentelemetry.io/otel/metric/noop"
@@ -104,7 +106,7 @@ func TestInstance_ServesHTTPToPeers(t *testing.T) {
 	require.Equal(t, "/data/files", string(body))
 }
 
-func TestInstance_ReadyWithoutDependencies(t *testing.T) {
+func TestInstance_StartsWithoutDependencies(t *testing.T) {
 	host := unreachableHost()
 	health, err := admin.NewHealth(host.RPC.Log, metricnoop.Meter{})
 	require.NoError(t, err)
@@ -113,6 +115,38 @@ func TestInstance_ReadyWithoutDependencies(t *testing.T) {
 	d := boot.Descriptor{Name: "files", Database: boot.Database{Role: "apiary_media"}, Peers: []string{"search"}}
 	startInstance(t, d, host)
 	require.Equal(t, []admin.Dependency{{Name: "nats"}, {Name: "postgres"}}, health.Dependencies())
+}
+
+func TestInstance_IsNotReadyUntilItsDependenciesRespond(t *testing.T) {
+	host := unreachableHost()
+	host.MemoryName = ""
+	host.GRPC.Listen = "127.0.0.1:0"
+	host.Postgres = connector(pgtest.URL(t))
+	host.Peers = map[string]*rpc.PeersConfig{"search": {Targets: []string{"mem:///search"}}}
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	start := func(d boot.Descriptor) *admin.Health {
+		health, err := admin.NewHealth(host.RPC.Log, metricnoop.Meter{})
+		require.NoError(t, err)
+		host.Health = health
+		startInstance(t, d, host)
+		health.SetStarted()
+		running.Go(func() { _ = health.Run(t.Context(), func() {}) })
+		return health
+	}
+	search := []string{"search"}
+	gateway := start(boot.Descriptor{Name: "gateway", Public: true, Peers: search, Requires: search})
+	refused := start(boot.Descriptor{Name: "files", Database: boot.Database{Role: "apiary_unknown"}})
+	withoutNATS := start(boot.Descriptor{Name: "files", Database: boot.Database{Role: "apiary_media"}})
+	works := func() bool { return withoutNATS.Condition() == lifecycle.Healthy }
+	require.Eventually(t, works, time.Minute, time.Millisecond)
+	require.False(t, withoutNATS.Ready(), "it gets calls, but stops a rollout")
+	require.Equal(t, lifecycle.Unavailable, refused.Condition())
+	require.False(t, gateway.Ready())
+
+	host.MemoryName = "search"
+	start(boot.Descriptor{Name: "search"})
+	require.Eventually(t, gateway.Ready, time.Minute, time.Millisecond, "a gateway does not wait for NATS")
 }
 
 func TestInstance_AssumesDatabaseRole(t *testing.T) {

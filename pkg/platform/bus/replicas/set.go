@@ -5,6 +5,7 @@
 package replicas
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -25,6 +26,9 @@ const (
 	reportInterval = time.Second
 	// reportTTL is how long a replica counts after its last report.
 	reportTTL = 3 * reportInterval
+	// yieldAfter is how long another replica must keep reporting a better condition, which takes four reports.
+	// Replicas notice the start and the end of a shared outage at different times.
+	yieldAfter = 2500 * time.Millisecond
 	// maxReplicas bounds the memory for reports.
 	maxReplicas = 1024
 )
@@ -33,22 +37,27 @@ const (
 type Load struct {
 	// Connections is the number of open WebSockets.
 	Connections int `json:"connections,omitempty"`
-	// Busy is set while connecting apps have to wait.
+	// Busy is set while connecting apps have to wait, or cannot log in.
 	Busy bool `json:"busy,omitempty"`
 }
 
 // report is the payload of subject.Replicas.
 type report struct {
 	Load
-	ID string `json:"id"`
+	ID        string              `json:"id"`
+	Condition lifecycle.Condition `json:"condition,omitempty"`
 
 	received time.Time
+	// betterSince is when the replica began to report a better condition than this replica's, or else zero.
+	betterSince time.Time
 }
 
 // Set is one replica's view of its service. It is safe for concurrent use. A nil Set has no other replicas.
 type Set struct {
 	// Load, if set before Run, is called for each report.
 	Load func() Load
+	// Condition, if set before Run, returns the condition of this replica.
+	Condition func() lifecycle.Condition
 
 	id      string
 	subject string
@@ -64,8 +73,9 @@ type Set struct {
 // closed. leaving may be nil.
 func NewSet(service string, b bus.Broadcaster, leaving <-chan struct{}, log *slog.Logger) *Set {
 	return &Set{
-		Load: func() Load { return Load{} },
-		id:   rand.Text(), subject: subject.Replicas(service), bus: b, log: log, leaving: leaving,
+		Load:      func() Load { return Load{} },
+		Condition: func() lifecycle.Condition { return lifecycle.Healthy },
+		id:        rand.Text(), subject: subject.Replicas(service), bus: b, log: log, leaving: leaving,
 		others: map[string]report{},
 	}
 }
@@ -94,8 +104,8 @@ func (s *Set) send(ctx context.Context) {
 	select {
 	case <-s.leaving:
 	default:
-		payload, _ := json.Marshal(report{Load: s.Load(), ID: s.id}) // these types always marshal
-		_ = s.bus.Notify(ctx, s.subject, payload)                    // the NATS health check reports an outage
+		payload, _ := json.Marshal(report{Load: s.Load(), ID: s.id, Condition: s.Condition()}) // these types always marshal
+		_ = s.bus.Notify(ctx, s.subject, payload)                                              // the NATS check reports an outage
 	}
 }
 
@@ -110,15 +120,37 @@ func (s *Set) receive(ctx context.Context, m bus.Msg) {
 func (s *Set) record(r report) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, known := s.others[r.ID]
+	previous, known := s.others[r.ID]
 	if !known && len(s.others) >= maxReplicas {
 		return false
+	}
+	if r.Condition < s.Condition() {
+		r.betterSince = cmp.Or(previous.betterSince, r.received)
 	}
 	s.others[r.ID] = r
 	return !known
 }
 
-// Others returns the latest load of each other replica, by an ID that lasts as long as its process.
+// Yields reports whether this replica should leave its work to another, which has just reported a better
+// condition several times in a row. Without NATS, it is false.
+func (s *Set) Yields() bool {
+	if s == nil {
+		return false
+	}
+	own := s.Condition()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.others {
+		isCurrent := r.Condition < own && time.Since(r.received) <= reportTTL
+		if isCurrent && !r.betterSince.IsZero() && r.received.Sub(r.betterSince) >= yieldAfter {
+			return true
+		}
+	}
+	return false
+}
+
+// Others returns the latest load of each other replica, by an ID that lasts as long as its process. It omits
+// those whose condition is worse than this replica's.
 func (s *Set) Others() map[string]Load {
 	if s == nil {
 		return nil
@@ -126,8 +158,11 @@ func (s *Set) Others() map[string]Load {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	loads := make(map[string]Load, len(s.others))
+	own := s.Condition()
 	for id, r := range s.others {
-		loads[id] = r.Load
+		if r.Condition <= own {
+			loads[id] = r.Load
+		}
 	}
 	return loads
 }
@@ -143,15 +178,16 @@ func (s *Set) Rank() (index, count int) {
 	return index, len(others) + 1
 }
 
-// Owns reports whether this replica is the preferred replica for a community.
+// Owns reports whether this replica is the preferred one for a community, among those in the best condition.
 func (s *Set) Owns(community tenant.ID) bool {
 	if s == nil {
 		return true
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for other := range s.others {
-		if Compare(community, other, s.id) < 0 {
+	own := s.Condition()
+	for other, r := range s.others {
+		if cmp.Or(cmp.Compare(r.Condition, own), Compare(community, other, s.id)) < 0 {
 			return false
 		}
 	}

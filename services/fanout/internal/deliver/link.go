@@ -72,10 +72,9 @@ type Link struct {
 	mu      sync.Mutex
 	handles map[uint64]*Handle
 	queue   []element
-	head    int           // index of the first unsent element
-	counted int           // number of queued deliveries and watermarks
-	bytes   int           // their size
-	bus     *fanoutv1.Bus // the queued status item, if any
+	head    int // index of the first unsent element
+	counted int // number of queued deliveries and watermarks
+	bytes   int // their size
 	closed  bool
 }
 
@@ -223,20 +222,6 @@ func (l *Link) Watermark(community tenant.ID, position *commonv1.Position, caugh
 	}})
 }
 
-// BusStatus queues the replica's NATS status, overwriting any status that has not been sent yet.
-func (l *Link) BusStatus(unavailable bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	switch {
-	case l.closed:
-	case l.bus != nil:
-		l.bus.Unavailable = unavailable
-	default:
-		l.bus = &fanoutv1.Bus{Unavailable: unavailable}
-		l.pushLocked(element{size: itemBytes, item: &fanoutv1.Item{Item: &fanoutv1.Item_Bus{Bus: l.bus}}})
-	}
-}
-
 // Drop unregisters h and queues a Lost item for it.
 func (l *Link) Drop(h *Handle, reason fault.Reason, message string) {
 	l.mu.Lock()
@@ -334,9 +319,6 @@ func (l *Link) dequeue() (batch []*fanoutv1.Item, closed bool) {
 			break
 		}
 		batch = append(batch, e.item)
-		if l.bus != nil && e.item.GetBus() == l.bus {
-			l.bus = nil
-		}
 		l.queue[l.head] = element{}
 		l.head++
 		if e.counted {

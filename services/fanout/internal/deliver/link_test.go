@@ -60,21 +60,6 @@ func TestLink_PreservesOrder(t *testing.T) {
 	require.Zero(t, bytes)
 }
 
-func TestBusStatus_CoalescesUpdates(t *testing.T) {
-	t.Parallel()
-	l := NewLink(Limits{Items: 10, Bytes: 1 << 20, Handles: 10})
-	for range 100 {
-		l.BusStatus(false)
-		l.BusStatus(true)
-	}
-	items := next(t, l)
-	require.Len(t, items, 1)
-	require.True(t, items[0].GetBus().GetUnavailable())
-	l.BusStatus(false)
-	require.True(t, items[0].GetBus().GetUnavailable(), "a dequeued item must not be modified")
-	require.False(t, next(t, l)[0].GetBus().GetUnavailable())
-}
-
 func TestDeliver_OverflowDropsOnlyRecipients(t *testing.T) {
 	t.Parallel()
 	for name, limits := range map[string]Limits{

@@ -12,6 +12,7 @@
 package balance
 
 import (
+	"slices"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
@@ -27,7 +28,10 @@ const (
 	movePercent = 1
 	// warmupRounds gives the load balancer time to find a new gateway.
 	warmupRounds = 10
-	// After trialRounds of moving, the gap must have shrunk by one for every movesPerGain moves.
+	// recentRounds outlasts the age of the other gateways' reports.
+	recentRounds = 4
+	// After trialRounds of moving, the gap must have shrunk by one for every movesPerGain moves. The lightest
+	// gateway must also have grown, because a client that is lost shrinks the gap too.
 	trialRounds  = 20
 	movesPerGain = 5
 	// A rest begins at minRest rounds, and doubles up to maxRest while moving does not help.
@@ -41,13 +45,14 @@ type Balancer struct {
 	Move func(n int, openedBefore time.Time) int
 
 	ages          map[string]int // rounds since each other gateway appeared
+	recent        []int          // own connections in the last recentRounds
 	began         time.Time      // zero unless moving
 	trial         trial
 	rest, backoff int // in rounds
 }
 
 // trial measures whether moving helps.
-type trial struct{ gap, rounds, moved int }
+type trial struct{ gap, lightest, rounds, moved int }
 
 // survey summarizes the gateways that are past their warmup.
 type survey struct {
@@ -59,6 +64,9 @@ type survey struct {
 
 // Round moves connections if this gateway, with own connections, has more than its share.
 func (b *Balancer) Round(now time.Time, own int, others map[string]replicas.Load) {
+	// While clients arrive, the current count leads every report, even if the gateways are even.
+	b.recent = append(b.recent[max(len(b.recent)+1-recentRounds, 0):], own)
+	own = slices.Min(b.recent)
 	b.age(others)
 	s := b.survey(own, others)
 	gap := own - s.lightest
@@ -70,10 +78,10 @@ func (b *Balancer) Round(now time.Time, own int, others map[string]replicas.Load
 		b.backoff = 0
 	case s.busy:
 	case !b.began.IsZero():
-		b.move(own, gap)
+		b.move(own, s.lightest)
 	case gap >= minGap && gap*100 >= s.mean*startPercent:
 		b.began = now
-		b.trial = trial{gap: gap}
+		b.trial = trial{gap: gap, lightest: s.lightest}
 	}
 }
 
@@ -106,15 +114,16 @@ func (b *Balancer) survey(own int, others map[string]replicas.Load) survey {
 	return s
 }
 
-func (b *Balancer) move(own, gap int) {
+func (b *Balancer) move(own, lightest int) {
+	gap := own - lightest
 	if b.trial.rounds == trialRounds {
-		if b.trial.moved == 0 || (b.trial.gap-gap)*movesPerGain < b.trial.moved {
+		if b.trial.moved == 0 || lightest <= b.trial.lightest || (b.trial.gap-gap)*movesPerGain < b.trial.moved {
 			b.began = time.Time{}
 			b.backoff = min(max(2*b.backoff, minRest), maxRest)
 			b.rest = b.backoff
 			return
 		}
-		b.trial = trial{gap: gap}
+		b.trial = trial{gap: gap, lightest: lightest}
 	}
 	b.trial.rounds++
 	// A client that was sent back has a newer connection, so it is not moved again.

@@ -123,3 +123,29 @@ func TestBalancer_IgnoresSmallDifferences(t *testing.T) {
 	require.Zero(t, newCluster(roundRobin, 30, 0).run(time.Hour))
 	require.Zero(t, newCluster(roundRobin, 1100, 900).run(time.Hour))
 }
+
+func TestBalancer_MovesNobodyWhileClientsArriveEvenly(t *testing.T) {
+	t.Parallel()
+	b := balance.Balancer{Move: func(int, time.Time) int {
+		t.Error("connections were moved")
+		return 0
+	}}
+	countAt := func(second int) int { return 100 * max(second-60, 0) }
+	for second := 0; second < 120; second += 2 {
+		late := map[string]replicas.Load{"b": {Connections: countAt(second - 3)}}
+		b.Round(time.Unix(int64(second), 0), countAt(second), late)
+	}
+}
+
+func TestBalancer_BacksOffIfClientsAreLost(t *testing.T) {
+	t.Parallel()
+	own := 1000
+	b := balance.Balancer{Move: func(n int, _ time.Time) int {
+		own -= n
+		return n
+	}}
+	for round := range int64(90) {
+		b.Round(time.Unix(round, 0), own, map[string]replicas.Load{"b": {}})
+	}
+	require.Greater(t, own, 750)
+}

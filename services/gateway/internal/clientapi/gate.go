@@ -10,6 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/felixge/httpsnoop"
+
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/quota"
@@ -40,6 +42,9 @@ func (a *API) Handler(route *api.Route) http.Handler {
 	if h != nil && route.AcceptsSessions() {
 		h = a.allowToken(h, route.Scopes)
 	}
+	if h != nil && readsFromSearch(route) {
+		h = a.measureRead(h)
+	}
 	switch route {
 	case api.Manage.Route:
 		h = requireManagementType(h)
@@ -49,6 +54,14 @@ func (a *API) Handler(route *api.Route) http.Handler {
 		h = challengeBearer(h)
 	}
 	return h
+}
+
+// measureRead counts the requests to next toward the availability of reads.
+func (a *API) measureRead(next http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		ctx, end := a.Metrics.BeginRead(r.Context())
+		end(httpsnoop.CaptureMetrics(next, w, r.WithContext(ctx)).Code)
+	}
 }
 
 // forward returns a proxy to the route's service. If the gateway has nothing to check, the body is

@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/quota"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/admin"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
@@ -48,8 +49,8 @@ type Router struct {
 	AllowedOrigins []string
 	// OperatorHosts lists the normalized hosts of the operator API.
 	OperatorHosts []string
-	// Draining is closed when load balancers must stop sending requests. It may be nil.
-	Draining <-chan struct{}
+	// Health says whether load balancers may send requests. It may be nil.
+	Health *admin.Health
 
 	Directory *Directory
 	Limiter   *ratelimit.Limiter
@@ -173,7 +174,9 @@ func (rt *Router) route(w http.ResponseWriter, r *http.Request) {
 		return
 	case err != nil:
 		rt.Log.LogAttrs(ctx, slog.LevelWarn, "community lookup failed", slog.Any(telemetry.KeyError, err))
-		rt.Metrics.Upgrade(ctx, metrics.OutcomeUnavailable)
+		if ctx.Err() == nil { // a client that leaves is no outage
+			rt.Metrics.Upgrade(ctx, metrics.OutcomeUnavailable)
+		}
 		unavailable(w)
 		return
 	case c.Blocks(caller.IP):
@@ -207,11 +210,13 @@ func (rt *Router) serveProbe(w http.ResponseWriter, r *http.Request) bool {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		_, _ = io.WriteString(w, "ok") // fails only if the client disconnected
 	case "/_readiness":
-		select {
-		case <-rt.Draining:
+		switch {
+		case rt.Health == nil || rt.Health.Ready():
+			httpapi.WriteJSON(w, http.StatusOK, map[string]string{"status": "ready"})
+		case rt.Health.State() == "draining":
 			httpapi.WriteJSON(w, http.StatusServiceUnavailable, map[string]string{"status": "shutting_down"})
 		default:
-			httpapi.WriteJSON(w, http.StatusOK, map[string]string{"status": "ready"})
+			httpapi.WriteJSON(w, http.StatusServiceUnavailable, map[string]string{"status": "not_ready"})
 		}
 	default:
 		return false

@@ -1,18 +1,22 @@
 package edge_test
 
 import (
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
 
+	"github.com/apiary-relay/apiary/pkg/platform/admin"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 )
 
 func TestRouter_AnswersProbesOnAnyHost(t *testing.T) {
-	draining := make(chan struct{})
-	router := &edge.Router{Draining: draining}
+	health, err := admin.NewHealth(slog.New(slog.DiscardHandler), noop.Meter{})
+	require.NoError(t, err)
+	router := &edge.Router{Health: health}
 	probe := func() (statuses []int) {
 		for _, path := range []string{"/health", "/_liveness", "/_readiness"} {
 			w := httptest.NewRecorder()
@@ -21,7 +25,12 @@ func TestRouter_AnswersProbesOnAnyHost(t *testing.T) {
 		}
 		return statuses
 	}
+	require.Equal(t, []int{200, 200, 503}, probe())
+	health.SetStarted()
 	require.Equal(t, []int{200, 200, 200}, probe())
-	close(draining)
+	health.Withdraws = func() bool { return true }
+	require.Equal(t, []int{200, 200, 503}, probe())
+	health.Withdraws = nil
+	health.SetDraining()
 	require.Equal(t, []int{200, 200, 503}, probe())
 }

@@ -164,11 +164,6 @@ func (l *Link) SendLost(reason fault.Reason, handles ...uint64) {
 	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Lost{Lost: &fanoutv1.Lost{Handles: handles, Reason: reason}}})
 }
 
-// SetBusDown reports the replica's bus state.
-func (l *Link) SetBusDown(down bool) {
-	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Bus{Bus: &fanoutv1.Bus{Unavailable: down}}})
-}
-
 // SendWatermark reports that the community of s has advanced to sequence, and that the given
 // handles have caught up.
 func (l *Link) SendWatermark(s *fanoutv1.Subscribe, sequence uint64, caughtUp ...uint64) {

@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
@@ -72,6 +73,7 @@ type Harness struct {
 	gateways bus.Broadcaster // nil unless WithBus is used
 	replicas *replicas.Set   // nil unless WithReplicas is used
 	meter    metric.Meter
+	servers  map[string]*rpc.Server
 	Service  *gateway.Service
 	Addr     string
 }
@@ -134,6 +136,7 @@ func start(tb testing.TB, listener *bufconn.Listener, cfg gateway.Config, opts [
 	tb.Helper()
 	h := &Harness{
 		TB: tb, listener: listener, memory: rpc.NewMemory(), stops: make(map[string]func()),
+		servers: make(map[string]*rpc.Server),
 		Ingests: []*Ingest{{}}, Fanouts: []*Fanout{newFanout()}, Tokens: &Tokens{}, Agents: &Agents{},
 		Presence: &Presence{Sessions: make(chan *ingestv1.Session, 16)},
 		Search: &Search{Hosts: map[string]*searchv1.ResolveCommunityResponse{
@@ -211,10 +214,16 @@ func (h *Harness) StartFanout(i int) string {
 	return "mem:///proxy-" + name
 }
 
+// SetCondition makes replica i of a service, such as "fanout", report c.
+func (h *Harness) SetCondition(service string, i int, c lifecycle.Condition) {
+	h.servers[fmt.Sprintf("%s-%d", service, i)].SetCondition(c)
+}
+
 // serve runs a gRPC server in memory and returns its target.
 func (h *Harness) serve(name string, register func(grpc.ServiceRegistrar)) string {
 	server := rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: rpc.Deps{Memory: h.memory}, MemoryName: name})
 	server.Register(register)
+	h.servers[name] = server
 	if h.backend != nil {
 		server.HandleHTTP(httpapi.Receive(h.backend))
 	}

@@ -43,8 +43,7 @@ type link struct {
 	registrations map[uint64]*Registration // by handle
 	progress      map[tenant.ID]*progress  // by community
 	queue         []*fanoutv1.Command
-	leaving       bool // the replica is shutting down
-	busDown       bool // the replica cannot reach NATS
+	leaving       bool // the replica has left the live set
 }
 
 // serve keeps a link to n open until ctx is done, or until n has left and has no registrations.
@@ -116,7 +115,7 @@ func (lv *Live) onUp(l *link) {
 	}
 }
 
-// onLeaving starts moving registrations off a replica that is shutting down.
+// onLeaving starts moving registrations off a replica that is shutting down, or works worse than another.
 func (lv *Live) onLeaving(l *link) {
 	lv.mu.Lock()
 	defer lv.mu.Unlock()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"time"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -15,10 +14,6 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
-
-// busDownGrace is how long registrations stay on a replica that has lost NATS. If NATS itself is down,
-// all replicas report that within this time and nothing moves.
-const busDownGrace = 300 * time.Millisecond
 
 // receive handles one message from a replica.
 func (lv *Live) receive(ctx context.Context, l *link, items []*fanoutv1.Item) {
@@ -43,8 +38,6 @@ func (lv *Live) receive(ctx context.Context, l *link, items []*fanoutv1.Item) {
 			lv.onWatermark(l, item.Watermark)
 		case *fanoutv1.Item_Lost:
 			lv.onLost(ctx, l, item.Lost)
-		case *fanoutv1.Item_Bus:
-			lv.onBusStatus(ctx, l, item.Bus.GetUnavailable())
 		}
 		items = items[n:]
 	}
@@ -135,21 +128,5 @@ func (lv *Live) onLost(ctx context.Context, l *link, lost *fanoutv1.Lost) {
 		default:
 			lv.fail(r, lost.GetReason())
 		}
-	}
-}
-
-// onBusStatus handles the state of the replica's NATS connection.
-func (lv *Live) onBusStatus(ctx context.Context, l *link, busDown bool) {
-	if busDown == l.busDown {
-		return
-	}
-	l.busDown = busDown
-	lv.log.LogAttrs(ctx, slog.LevelInfo, "fanout replica's NATS connection changed",
-		slog.String(telemetry.KeyPeer, l.name),
-		slog.Bool("connected", !busDown))
-	if busDown {
-		lv.replicasChanged(busDownGrace)
-	} else {
-		lv.replicasChanged(lv.cfg.Warmup)
 	}
 }

@@ -138,7 +138,7 @@ func (lv *Live) sampleRank(now time.Time) {
 func (lv *Live) preferredLink(r *Registration, avoid *link) *link {
 	c := r.community
 	if c.ranked == nil {
-		c.ranked = lv.candidates()
+		c.ranked = slices.Collect(maps.Keys(lv.links))
 		slices.SortFunc(c.ranked, func(a, b *link) int { return replicas.Compare(r.spec.Community, a.name, b.name) })
 	}
 	width := min(c.width, len(c.ranked))
@@ -162,16 +162,6 @@ func replicaIndex(connection uint64, width, rank, gateways int) int {
 		return 0
 	}
 	return (rank*width + int(connection%uint64(width))) / gateways
-}
-
-// candidates returns the links whose replicas can reach NATS, or all links if none can.
-func (lv *Live) candidates() []*link {
-	links := slices.Collect(maps.Keys(lv.links))
-	isDown := func(l *link) bool { return l.busDown }
-	if connected := slices.DeleteFunc(slices.Clone(links), isDown); len(connected) > 0 {
-		return connected
-	}
-	return links
 }
 
 // replicasChanged applies a change of the candidates to new registrations at once, and to the others

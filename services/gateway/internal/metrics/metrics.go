@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"sync/atomic"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -29,6 +30,7 @@ type Metrics struct {
 	flushes        *atomicCounter
 	drops          metric.Int64Counter
 	oks            metric.Int64Counter
+	reads          metric.Int64Counter
 	eventTime      metric.Float64Histogram
 	reqTime        metric.Float64Histogram
 	countTime      metric.Float64Histogram
@@ -103,6 +105,7 @@ func New(m metric.Meter) (*Metrics, error) {
 		flushes:      b.atomicCounter("apiary_gateway_flushes_total", "Batched writes to client sockets."),
 		drops:        b.counter("apiary_gateway_dropped_events_total", "Live events dropped, by the limit reached."),
 		oks:          b.counter("apiary_gateway_event_results_total", "OK replies to EVENT messages, by reason."),
+		reads:        b.counter("apiary_gateway_reads_total", "Reads by clients, by outcome: accepted or unavailable."),
 		eventTime:    b.seconds("apiary_gateway_event_duration_seconds", "Time from an EVENT to its OK."),
 		reqTime:      b.seconds("apiary_gateway_req_duration_seconds", "Time from a REQ to its EOSE or CLOSED."),
 		countTime:    b.seconds("apiary_gateway_count_duration_seconds", "Time from a COUNT to its reply."),
@@ -152,11 +155,13 @@ func set(kv ...attribute.KeyValue) metric.AddOption {
 // Meter returns the meter that was given to New, for the pools of package limit.
 func (x *Metrics) Meter() metric.Meter { return x.meter }
 
-// Init exports the series that autoscalers and dashboards need before the first client connects.
+// Init exports the series that autoscalers, alerts and dashboards need before the first client connects.
 func (x *Metrics) Init(ctx context.Context) {
 	x.connections.Add(ctx, 0)
 	x.subs.Add(ctx, 0)
 	x.ipRejections.Add(ctx, 0)
+	x.upgrades.Add(ctx, 0, x.outcomes[OutcomeUnavailable])
+	x.reads.Add(ctx, 0, x.outcomes[OutcomeUnavailable])
 	x.lagged.Add(ctx, 0, x.outcomes[OutcomePositionLost])
 }
 
@@ -200,6 +205,30 @@ func (x *Metrics) Dropped(ctx context.Context, outcome string, n int64) {
 func (x *Metrics) OK(ctx context.Context, r fault.Reason, seconds float64) {
 	x.oks.Add(ctx, 1, labelsFor(x.okReasons, r))
 	x.eventTime.Record(ctx, seconds)
+}
+
+type skipKey struct{}
+
+// BeginRead starts a client's read, which the availability SLO counts once, after all retries. end takes the
+// HTTP status of the result.
+func (x *Metrics) BeginRead(ctx context.Context) (_ context.Context, end func(status int)) {
+	skipped := new(atomic.Bool)
+	return context.WithValue(ctx, skipKey{}, skipped), func(status int) {
+		switch {
+		case skipped.Load() || ctx.Err() != nil:
+		case status >= http.StatusInternalServerError && status != http.StatusNotImplemented:
+			x.reads.Add(ctx, 1, x.outcomes[OutcomeUnavailable])
+		default:
+			x.reads.Add(ctx, 1, x.outcomes[OutcomeAccepted])
+		}
+	}
+}
+
+// SkipRead leaves the read that ctx belongs to, if any, out of the availability SLO.
+func SkipRead(ctx context.Context) {
+	if skipped, ok := ctx.Value(skipKey{}).(*atomic.Bool); ok {
+		skipped.Store(true)
+	}
 }
 
 // Req records the time from a REQ to EOSE or CLOSED.

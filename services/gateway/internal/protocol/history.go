@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
+	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 )
 
@@ -99,6 +100,9 @@ func (h *historySender) waitForClient(ctx context.Context) error {
 		fault.New(fault.Overloaded, "client is reading stored events too slowly"))
 	defer cancel()
 	err := h.s.conn.WaitWritable(ctx)
+	if err != nil {
+		metrics.SkipRead(ctx) // the client is at fault
+	}
 	h.stallBudget -= time.Since(start)
 	return err
 }

@@ -48,7 +48,9 @@ func (s *Socket) handleReq(f *wire.Frame, start time.Time) {
 	// subscription frees the filters.
 	s.enqueue(func() {
 		ctx, span := s.startTrace("gateway.req", start)
+		ctx, endRead := s.srv.Metrics.BeginRead(ctx)
 		err := s.serveReq(ctx, sub, p)
+		endRead(fault.HTTPStatus(fault.ReasonOf(err)))
 		if err != nil {
 			sub.fail(err)
 		}
@@ -229,10 +231,12 @@ func (s *Socket) handleCount(f *wire.Frame, start time.Time) {
 		var n uint64
 		var hll []byte
 		ctx, span := s.startTrace("gateway.count", start)
+		ctx, endRead := s.srv.Metrics.BeginRead(ctx)
 		err := s.withQuerySlot(ctx, func() (err error) {
 			n, hll, err = s.srv.Queries.RunCount(ctx, s.caller(p), plan)
 			return err
 		})
+		endRead(fault.HTTPStatus(fault.ReasonOf(err)))
 		s.endTrace(span, err)
 		s.mu.Lock()
 		s.pendingCounts--

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
 const (
@@ -38,6 +39,7 @@ func (e *Executor) Poll(ctx context.Context, c Caller, filters []nostr.Filter, e
 	if err != nil || len(plan.presenceKeys) == 0 {
 		return err
 	}
+	metrics.SkipRead(ctx) // as in emitPresence
 	reader := c.Principal.GetPubkeys()[0]
 	b, i := e.joinBatch(c, reader, plan.presenceKeys) //nolint:contextcheck // a batch outlives any one caller
 	if b == nil {

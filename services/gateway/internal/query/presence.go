@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
 // maxPresenceKeys is the maximum number of keys in a GetPresence request.
@@ -60,6 +61,7 @@ func (e *Executor) emitPresence(ctx context.Context, c Caller, p *Plan, emit Emi
 	if len(p.presenceFilters) == 0 {
 		return nil
 	}
+	metrics.SkipRead(ctx) // presence is best effort, and fails without NATS
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
 	defer cancel()
 	statuses, err := e.fetchPresence(ctx, c, p.presenceKeys)

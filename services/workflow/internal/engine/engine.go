@@ -69,6 +69,8 @@ type Deps struct {
 	Notify *notify.Service
 	Log    *slog.Logger
 	Meter  metric.Meter
+	// Yields reports whether this replica should leave the jobs to another.
+	Yields func() bool
 }
 
 // Engine is one replica of the workflow engine. It is safe for concurrent use.
@@ -81,6 +83,7 @@ type Engine struct {
 	notify   *notify.Service
 	log      *slog.Logger
 	metrics  *metrics
+	yields   func() bool
 	webhooks *http.Client
 	versions limit.Cache[string, *workflow.Definition]
 	// triggerTime limits each community's share of HandleEvents. A token is one microsecond.
@@ -100,7 +103,7 @@ type Engine struct {
 func New(cfg Config, deps Deps) (*Engine, error) {
 	e := &Engine{
 		id: uuid.NewString(), cfg: cfg, db: deps.DB, relay: deps.Relay, budget: deps.Budget, notify: deps.Notify,
-		log: telemetry.Sampled(deps.Log, logInterval),
+		log: telemetry.Sampled(deps.Log, logInterval), yields: deps.Yields,
 	}
 	e.triggerTime = limit.NewShares(deps.Meter, "workflow.trigger-time",
 		limit.Rated(limit.Rate{Per: limit.PerCommunity, PerSecond: triggerTimeRate, Burst: triggerTimeBurst}))
@@ -166,21 +169,30 @@ func (e *Engine) newJobClient() (*river.Client[pgx.Tx], error) {
 	})
 }
 
-// Run executes jobs until ctx is done. It is ready without waiting for Postgres.
+// Run executes jobs until ctx is done, except while the replica yields. It is ready without waiting for Postgres.
 func (e *Engine) Run(ctx context.Context, ready func()) error {
 	ready()
 	defer e.webhooks.CloseIdleConnections()
 	defer e.notify.Close()
 	for ctx.Err() == nil {
 		if err := e.startJobs(ctx); err == nil {
-			<-ctx.Done()
+			e.awaitYield(ctx, true)
+			_ = e.jobs.Stop(context.WithoutCancel(ctx)) // fails only if its context ends
 			<-e.jobs.Stopped()
+			e.awaitYield(ctx, false)
 		} else if ctx.Err() == nil {
 			e.log.WarnContext(ctx, "starting the job queue failed, retrying", slog.Any("error", err))
 			lifecycle.Sleep(ctx, retryDelay)
 		}
 	}
 	return nil
+}
+
+// awaitYield blocks until Deps.Yields returns want, or ctx is done.
+func (e *Engine) awaitYield(ctx context.Context, want bool) {
+	for ctx.Err() == nil && e.yields() != want {
+		lifecycle.Sleep(ctx, lifecycle.UntilTick(time.Second))
+	}
 }
 
 func (e *Engine) startJobs(ctx context.Context) error {

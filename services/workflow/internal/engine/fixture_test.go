@@ -60,7 +60,10 @@ func (f *fixture) newReplica() *Engine {
 	notifier, err := notify.New(notify.Config{}, notify.Deps{DB: db, Log: log, Meter: noop.Meter{}})
 	require.NoError(f, err)
 	e, err := New(Config{MaxConcurrentRuns: testRunLimit, RunRetention: time.Hour, WebhookAllow: []string{"127.0.0.1"}},
-		Deps{DB: db, Relay: f, Budget: budget.New(nil), Notify: notifier, Log: log, Meter: noop.Meter{}})
+		Deps{
+			DB: db, Relay: f, Budget: budget.New(nil), Notify: notifier, Log: log, Meter: noop.Meter{},
+			Yields: func() bool { return false },
+		})
 	require.NoError(f, err)
 	return e
 }

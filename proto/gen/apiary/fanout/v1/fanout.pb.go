@@ -363,7 +363,6 @@ type Item struct {
 	//	*Item_Delivery
 	//	*Item_Watermark
 	//	*Item_Lost
-	//	*Item_Bus
 	Item          isItem_Item `protobuf_oneof:"item"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -442,15 +441,6 @@ func (x *Item) GetLost() *Lost {
 	return nil
 }
 
-func (x *Item) GetBus() *Bus {
-	if x != nil {
-		if x, ok := x.Item.(*Item_Bus); ok {
-			return x.Bus
-		}
-	}
-	return nil
-}
-
 type isItem_Item interface {
 	isItem_Item()
 }
@@ -475,11 +465,6 @@ type Item_Lost struct {
 	Lost *Lost `protobuf:"bytes,4,opt,name=lost,proto3,oneof"`
 }
 
-type Item_Bus struct {
-	// bus reports the replica's connectivity to NATS.
-	Bus *Bus `protobuf:"bytes,5,opt,name=bus,proto3,oneof"`
-}
-
 func (*Item_Attached) isItem_Item() {}
 
 func (*Item_Delivery) isItem_Item() {}
@@ -487,8 +472,6 @@ func (*Item_Delivery) isItem_Item() {}
 func (*Item_Watermark) isItem_Item() {}
 
 func (*Item_Lost) isItem_Item() {}
-
-func (*Item_Bus) isItem_Item() {}
 
 // Attached confirms a subscription. It precedes the subscription's deliveries, which include the
 // ephemeral events that are published from now on.
@@ -737,54 +720,6 @@ func (x *Lost) GetMessage() string {
 	return ""
 }
 
-// Bus reports whether the replica can reach NATS. The replica sends it when the stream opens, and
-// whenever the status changes. Without NATS, stored events are delayed and
-// ephemeral ones are lost, so the gateway prefers another replica.
-type Bus struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// unavailable is true if NATS has not responded to the replica within the timeout.
-	Unavailable   bool `protobuf:"varint,1,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Bus) Reset() {
-	*x = Bus{}
-	mi := &file_apiary_fanout_v1_fanout_proto_msgTypes[10]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Bus) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Bus) ProtoMessage() {}
-
-func (x *Bus) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_fanout_v1_fanout_proto_msgTypes[10]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Bus.ProtoReflect.Descriptor instead.
-func (*Bus) Descriptor() ([]byte, []int) {
-	return file_apiary_fanout_v1_fanout_proto_rawDescGZIP(), []int{10}
-}
-
-func (x *Bus) GetUnavailable() bool {
-	if x != nil {
-		return x.Unavailable
-	}
-	return false
-}
-
 var File_apiary_fanout_v1_fanout_proto protoreflect.FileDescriptor
 
 const file_apiary_fanout_v1_fanout_proto_rawDesc = "" +
@@ -807,13 +742,12 @@ const file_apiary_fanout_v1_fanout_proto_rawDesc = "" +
 	"\vUnsubscribe\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\">\n" +
 	"\x0eAttachResponse\x12,\n" +
-	"\x05items\x18\x01 \x03(\v2\x16.apiary.fanout.v1.ItemR\x05items\"\x98\x02\n" +
+	"\x05items\x18\x01 \x03(\v2\x16.apiary.fanout.v1.ItemR\x05items\"\xed\x01\n" +
 	"\x04Item\x128\n" +
 	"\battached\x18\x01 \x01(\v2\x1a.apiary.fanout.v1.AttachedH\x00R\battached\x128\n" +
 	"\bdelivery\x18\x02 \x01(\v2\x1a.apiary.fanout.v1.DeliveryH\x00R\bdelivery\x12;\n" +
 	"\twatermark\x18\x03 \x01(\v2\x1b.apiary.fanout.v1.WatermarkH\x00R\twatermark\x12,\n" +
-	"\x04lost\x18\x04 \x01(\v2\x16.apiary.fanout.v1.LostH\x00R\x04lost\x12)\n" +
-	"\x03bus\x18\x05 \x01(\v2\x15.apiary.fanout.v1.BusH\x00R\x03busB\x06\n" +
+	"\x04lost\x18\x04 \x01(\v2\x16.apiary.fanout.v1.LostH\x00R\x04lostB\x06\n" +
 	"\x04item\"\"\n" +
 	"\bAttached\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\"r\n" +
@@ -828,9 +762,7 @@ const file_apiary_fanout_v1_fanout_proto_rawDesc = "" +
 	"\x04Lost\x12\x18\n" +
 	"\ahandles\x18\x01 \x03(\x04R\ahandles\x120\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x18.apiary.common.v1.ReasonR\x06reason\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage\"'\n" +
-	"\x03Bus\x12 \n" +
-	"\vunavailable\x18\x01 \x01(\bR\vunavailable2`\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage2`\n" +
 	"\rFanoutService\x12O\n" +
 	"\x06Attach\x12\x1f.apiary.fanout.v1.AttachRequest\x1a .apiary.fanout.v1.AttachResponse(\x010\x01BDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1;fanoutv1b\x06proto3"
 
@@ -846,7 +778,7 @@ func file_apiary_fanout_v1_fanout_proto_rawDescGZIP() []byte {
 	return file_apiary_fanout_v1_fanout_proto_rawDescData
 }
 
-var file_apiary_fanout_v1_fanout_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_apiary_fanout_v1_fanout_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_apiary_fanout_v1_fanout_proto_goTypes = []any{
 	(*AttachRequest)(nil),  // 0: apiary.fanout.v1.AttachRequest
 	(*Command)(nil),        // 1: apiary.fanout.v1.Command
@@ -858,36 +790,34 @@ var file_apiary_fanout_v1_fanout_proto_goTypes = []any{
 	(*Delivery)(nil),       // 7: apiary.fanout.v1.Delivery
 	(*Watermark)(nil),      // 8: apiary.fanout.v1.Watermark
 	(*Lost)(nil),           // 9: apiary.fanout.v1.Lost
-	(*Bus)(nil),            // 10: apiary.fanout.v1.Bus
-	(*v1.Filter)(nil),      // 11: apiary.common.v1.Filter
-	(*v1.Principal)(nil),   // 12: apiary.common.v1.Principal
-	(*v1.Position)(nil),    // 13: apiary.common.v1.Position
-	(*v1.Envelope)(nil),    // 14: apiary.common.v1.Envelope
-	(v1.Reason)(0),         // 15: apiary.common.v1.Reason
+	(*v1.Filter)(nil),      // 10: apiary.common.v1.Filter
+	(*v1.Principal)(nil),   // 11: apiary.common.v1.Principal
+	(*v1.Position)(nil),    // 12: apiary.common.v1.Position
+	(*v1.Envelope)(nil),    // 13: apiary.common.v1.Envelope
+	(v1.Reason)(0),         // 14: apiary.common.v1.Reason
 }
 var file_apiary_fanout_v1_fanout_proto_depIdxs = []int32{
 	1,  // 0: apiary.fanout.v1.AttachRequest.commands:type_name -> apiary.fanout.v1.Command
 	2,  // 1: apiary.fanout.v1.Command.subscribe:type_name -> apiary.fanout.v1.Subscribe
 	3,  // 2: apiary.fanout.v1.Command.unsubscribe:type_name -> apiary.fanout.v1.Unsubscribe
-	11, // 3: apiary.fanout.v1.Subscribe.filters:type_name -> apiary.common.v1.Filter
-	12, // 4: apiary.fanout.v1.Subscribe.principal:type_name -> apiary.common.v1.Principal
-	13, // 5: apiary.fanout.v1.Subscribe.after:type_name -> apiary.common.v1.Position
+	10, // 3: apiary.fanout.v1.Subscribe.filters:type_name -> apiary.common.v1.Filter
+	11, // 4: apiary.fanout.v1.Subscribe.principal:type_name -> apiary.common.v1.Principal
+	12, // 5: apiary.fanout.v1.Subscribe.after:type_name -> apiary.common.v1.Position
 	5,  // 6: apiary.fanout.v1.AttachResponse.items:type_name -> apiary.fanout.v1.Item
 	6,  // 7: apiary.fanout.v1.Item.attached:type_name -> apiary.fanout.v1.Attached
 	7,  // 8: apiary.fanout.v1.Item.delivery:type_name -> apiary.fanout.v1.Delivery
 	8,  // 9: apiary.fanout.v1.Item.watermark:type_name -> apiary.fanout.v1.Watermark
 	9,  // 10: apiary.fanout.v1.Item.lost:type_name -> apiary.fanout.v1.Lost
-	10, // 11: apiary.fanout.v1.Item.bus:type_name -> apiary.fanout.v1.Bus
-	14, // 12: apiary.fanout.v1.Delivery.envelope:type_name -> apiary.common.v1.Envelope
-	13, // 13: apiary.fanout.v1.Watermark.position:type_name -> apiary.common.v1.Position
-	15, // 14: apiary.fanout.v1.Lost.reason:type_name -> apiary.common.v1.Reason
-	0,  // 15: apiary.fanout.v1.FanoutService.Attach:input_type -> apiary.fanout.v1.AttachRequest
-	4,  // 16: apiary.fanout.v1.FanoutService.Attach:output_type -> apiary.fanout.v1.AttachResponse
-	16, // [16:17] is the sub-list for method output_type
-	15, // [15:16] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	13, // 11: apiary.fanout.v1.Delivery.envelope:type_name -> apiary.common.v1.Envelope
+	12, // 12: apiary.fanout.v1.Watermark.position:type_name -> apiary.common.v1.Position
+	14, // 13: apiary.fanout.v1.Lost.reason:type_name -> apiary.common.v1.Reason
+	0,  // 14: apiary.fanout.v1.FanoutService.Attach:input_type -> apiary.fanout.v1.AttachRequest
+	4,  // 15: apiary.fanout.v1.FanoutService.Attach:output_type -> apiary.fanout.v1.AttachResponse
+	15, // [15:16] is the sub-list for method output_type
+	14, // [14:15] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_apiary_fanout_v1_fanout_proto_init() }
@@ -904,7 +834,6 @@ func file_apiary_fanout_v1_fanout_proto_init() {
 		(*Item_Delivery)(nil),
 		(*Item_Watermark)(nil),
 		(*Item_Lost)(nil),
-		(*Item_Bus)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -912,7 +841,7 @@ func file_apiary_fanout_v1_fanout_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_fanout_v1_fanout_proto_rawDesc), len(file_apiary_fanout_v1_fanout_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

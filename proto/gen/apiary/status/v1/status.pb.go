@@ -299,8 +299,8 @@ type Replica struct {
 	Host string `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
 	// version is the release version.
 	Version string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
-	// state is "starting", "ready" or "draining". It is "unresponsive" if the replica acknowledged
-	// the request but did not finish its report.
+	// state is "starting", "ready", "withdrawn" or "draining". It is "unresponsive" if the replica
+	// acknowledged the request but did not finish its report.
 	State string `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
 	// start_time is when the replica started.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`

@@ -155,7 +155,7 @@ func (c *agentRunCmd) serve(ctx context.Context, cfg agent.Config) error {
 	if err != nil {
 		return err
 	}
-	cfg.OnReady = health.SetReady
+	cfg.OnReady = health.SetStarted
 	deps := admin.Deps{Log: cfg.Log, Health: health, Metrics: tel.Handler()}
 	server := admin.NewServer(admin.Config{Listen: c.AdminListen}, deps)
 	group, groupCtx := errgroup.WithContext(ctx)

@@ -1,0 +1,65 @@
+package rpc
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+)
+
+func TestPeers_PrefersTheBestCondition(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		deps := Deps{Memory: NewMemory()}
+		a := start(t, ServerConfig{}, ServerOptions{Deps: deps, MemoryName: "a"})
+		b := start(t, ServerConfig{}, ServerOptions{Deps: deps, MemoryName: "b"})
+		both := []string{"mem:///a", "mem:///b"}
+		p := newPeers(t, deps, both...)
+		startPeers(t, p)
+		for i, step := range []struct {
+			a, b    lifecycle.Condition
+			seconds int
+			want    []string
+		}{
+			{lifecycle.Healthy, lifecycle.Healthy, 1, both},
+			// The replicas notice the start and the end of a shared outage a second apart.
+			{lifecycle.Broken, lifecycle.Healthy, 1, both},
+			{lifecycle.Broken, lifecycle.Broken, 60, both},
+			{lifecycle.Broken, lifecycle.Healthy, 1, both},
+			{lifecycle.Healthy, lifecycle.Healthy, 60, both},
+
+			{lifecycle.Degraded, lifecycle.Healthy, 3, both[1:]},
+			{lifecycle.Degraded, lifecycle.Broken, 3, both[:1]},
+			{lifecycle.Unavailable, lifecycle.Broken, 1, both[1:]},
+			{lifecycle.Unavailable, lifecycle.Unavailable, 1, both[:0]},
+		} {
+			a.SetCondition(step.a)
+			b.SetCondition(step.b)
+			<-time.After(time.Duration(step.seconds) * time.Second)
+			require.Equal(t, step.want, p.Names(), i)
+			require.Equal(t, len(step.want) > 0, p.Check(t.Context()) == nil, i)
+			require.Equal(t, min(step.a, step.b) < lifecycle.Broken, p.CanWork(), i)
+		}
+	})
+}
+
+func TestCheck_FailsOnlyIfAllReplicasAreSilent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		deps := Deps{Memory: NewMemory()}
+		a := startPausable(t, deps, "a")
+		b := startPausable(t, deps, "b")
+		p := newPeers(t, deps, "mem:///a", "mem:///b")
+		startPeers(t, p)
+		require.NoError(t, p.Await(t.Context(), 2))
+		a.Blackhole()
+		require.NoError(t, p.Check(t.Context()))
+		synctest.Wait()
+		b.Blackhole()
+		require.ErrorContains(t, p.Check(t.Context()), "no healthy replica")
+		require.NotEmpty(t, p.Live(), "the last replica keeps its streams")
+	})
+}

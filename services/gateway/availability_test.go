@@ -1,0 +1,125 @@
+package gateway_test
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coder/websocket"
+	"github.com/stretchr/testify/require"
+	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/metric/metricdata"
+
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
+)
+
+// newBreakableSet returns a gateway's Set, and the switch that breaks that gateway.
+func newBreakableSet(b *gatewaytest.Bus) (*replicas.Set, *atomic.Bool) {
+	broken := new(atomic.Bool)
+	set := replicas.NewSet("gateway", b, nil, slog.New(slog.DiscardHandler))
+	set.Condition = func() lifecycle.Condition {
+		if broken.Load() {
+			return lifecycle.Broken
+		}
+		return lifecycle.Healthy
+	}
+	return set, broken
+}
+
+func TestGateway_WithdrawsOnlyWhileAnotherCanServe(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nats := &gatewaytest.Bus{}
+		own, ownBroken := newBreakableSet(nats)
+		other, otherBroken := newBreakableSet(nats)
+		gw := gatewaytest.New(t, gatewaytest.WithReplicas(own))
+		go own.Run(t.Context(), func() {})
+		go other.Run(t.Context(), func() {})
+		c := gw.Login(gatewaytest.OpenHost, "alice")
+		staysFor := func(seconds int) {
+			for range 2 * seconds {
+				<-time.After(time.Second / 2)
+				require.False(t, own.Yields())
+			}
+			c.ExpectOpen()
+		}
+		// The gateways notice the start and the end of a shared outage two seconds apart.
+		ownBroken.Store(true)
+		staysFor(2)
+		otherBroken.Store(true)
+		staysFor(15)
+		otherBroken.Store(false)
+		staysFor(2)
+		ownBroken.Store(false)
+		staysFor(2)
+
+		nats.Set(gatewaytest.BusMute)
+		ownBroken.Store(true)
+		staysFor(15)
+
+		nats.Set(gatewaytest.BusUp)
+		<-time.After(5 * time.Second)
+		require.True(t, own.Yields())
+		c.ExpectOpen()
+		<-time.After(9 * time.Second)
+		status, _ := c.WaitClosed()
+		require.Equal(t, websocket.StatusServiceRestart, status)
+		ownBroken.Store(false)
+		require.False(t, own.Yields())
+	})
+}
+
+func TestGateway_InvitesNoMovesDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		set, _ := newBreakableSet(&gatewaytest.Bus{})
+		gw := gatewaytest.New(t, gatewaytest.WithReplicas(set))
+		gw.SetCondition("search", 0, lifecycle.Broken)
+		synctest.Wait()
+		require.True(t, set.Load().Busy)
+	})
+}
+
+func TestReads_AreCountedAfterTheirRetries(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		reader := sdkmetric.NewManualReader()
+		gw := gatewaytest.New(t, gatewaytest.WithMeter(sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("t")))
+		gw.Search.WithLock(func() {
+			gw.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
+				if len(gw.Search.Queries()) == 2 {
+					return send(&searchv1.QueryResponse{Position: gatewaytest.Position(1)})
+				}
+				return fault.New(fault.Overloaded, "")
+			}
+		})
+		c := gw.Login(gatewaytest.OpenHost, "alice")
+		c.Send(`["REQ","retried",{}]`)
+		c.ExpectEOSE("retried")
+		c.Send(`["REQ","failed",{}]`)
+		c.Expect(wire.LabelClosed)
+		gw.Post("alice", "/query", `[{"kinds":[1]}]`)
+		synctest.Wait()
+
+		var collected metricdata.ResourceMetrics
+		require.NoError(t, reader.Collect(t.Context(), &collected))
+		reads := map[string]int64{}
+		for _, m := range collected.ScopeMetrics[0].Metrics {
+			if m.Name != "apiary_gateway_reads_total" {
+				continue
+			}
+			for _, point := range m.Data.(metricdata.Sum[int64]).DataPoints {
+				outcome, _ := point.Attributes.Value("outcome")
+				reads[outcome.AsString()] = point.Value
+			}
+		}
+		require.Equal(t, map[string]int64{"accepted": 1, "unavailable": 2}, reads)
+	})
+}
