@@ -137,7 +137,9 @@ func runScenario(
 	if opts.from != "" {
 		err = upgrade(ctx, loadCtx, opts, cluster, log)
 	} else {
-		err = inject.New(cluster, links, log, opts.logger).Run(loadCtx, s.Steps, time.Duration(opts.seconds)*time.Second)
+		injector := inject.New(cluster, links, log, opts.logger)
+		injector.Probe = clients.Probe
+		err = injector.Run(loadCtx, s.Steps, time.Duration(opts.seconds)*time.Second)
 	}
 	err = errors.Join(err, inject.Restore(ctx, cluster, initial))
 	stop()

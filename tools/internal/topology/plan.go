@@ -5,11 +5,14 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
@@ -19,7 +22,10 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
 
-const maxReplicas = 64
+const (
+	maxReplicas      = 64
+	databaseVariable = "APIARY_POSTGRES_URL"
+)
 
 // localhost is the first content of communities.yaml.
 const localhost = "communities:\n  - {host: localhost, name: localhost, access: open}"
@@ -112,7 +118,6 @@ func New(ctx context.Context, cfg Config) (*Plan, error) {
 		cfg.Via = func(_, _, address string) (string, error) { return address, nil }
 	}
 	p := &planner{cfg: cfg, replicas: map[string][]Process{}}
-	const databaseVariable = "APIARY_POSTGRES_URL"
 	for _, variable := range cfg.Environment {
 		if !strings.HasPrefix(variable, databaseVariable) { // also drops the _FILE variant
 			p.env = append(p.env, variable)
@@ -269,12 +274,43 @@ func (p *planner) replica(ctx context.Context, d boot.Descriptor, name string) (
 		}
 		args = append(args, "--"+peer+".targets="+targets)
 	}
+	env := p.envFor(d.Name)
+	if d.Database.Role != "" {
+		database, err := p.databaseURL(name)
+		if err != nil {
+			return Process{}, fmt.Errorf("connect %s to Postgres: %w", name, err)
+		}
+		env = append(env, databaseVariable+"="+database)
+	}
 	return Process{
 		Service: d.Name, Address: address, Admin: admin,
 		Spec: supervise.Spec{
-			Name: name, Path: path, Args: args, Env: p.envFor(d.Name), Log: p.log(name), ReadyURL: "http://" + admin + "/readyz",
+			Name: name, Path: path, Args: args, Env: env, Log: p.log(name), ReadyURL: "http://" + admin + "/readyz",
 		},
 	}, nil
+}
+
+// databaseURL returns the URL at which process from reaches Postgres.
+func (p *planner) databaseURL(from string) (string, error) {
+	server, err := pgconn.ParseConfig(p.cfg.DatabaseURL)
+	if err != nil {
+		return "", err
+	}
+	_, direct := pgconn.NetworkAddress(server.Host, server.Port)
+	address, err := p.cfg.Via(from, "postgres", direct)
+	if err != nil || address == direct {
+		return p.cfg.DatabaseURL, err
+	}
+	u, err := url.Parse(p.cfg.DatabaseURL)
+	if err != nil {
+		return "", err
+	}
+	query := u.Query()
+	query.Del("host")
+	query.Del("port")
+	u.RawQuery = query.Encode()
+	u.Host = address
+	return u.String(), nil
 }
 
 // targets returns the comma-separated addresses at which process from reaches a service.

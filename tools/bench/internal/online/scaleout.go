@@ -32,6 +32,8 @@ type point struct {
 	CPURatioRange [2]float64 `json:"cpu_ratio_range"`
 	// BusiestShare is a service's largest share of one replica, in CPU time, deliveries or RPCs.
 	BusiestShare tally `json:"busiest_share"`
+	// BusiestCPU is the CPU time of a service's busiest replica, per person-hour.
+	BusiestCPU tally `json:"busiest_cpu_ms"`
 	// PeoplePerCore extrapolates how many people would fill one core with the busiest process of a part. It is
 	// too low by the share of work that does not grow with the people.
 	PeoplePerCore tally `json:"people_per_core"`
@@ -134,7 +136,7 @@ func summarize(runs [][]*measurement, index int) point {
 	}
 	ratios := sorted(func(m, reference *measurement) float64 { return m.cost().CPU / reference.cost().CPU })
 	p := point{
-		BusiestShare: tally{}, PeoplePerCore: tally{},
+		BusiestShare: tally{}, BusiestCPU: tally{}, PeoplePerCore: tally{},
 		CPURatio: ratios[len(runs)/2], CPURatioRange: [2]float64{ratios[0], ratios[len(runs)-1]},
 		CPU:         median(func(m *measurement) float64 { return m.cost().CPU }),
 		PostgresCPU: median(func(m *measurement) float64 { return m.cost().ServiceCPU["postgres"] }),
@@ -142,6 +144,9 @@ func summarize(runs [][]*measurement, index int) point {
 	}
 	for _, service := range services {
 		p.BusiestShare[service] = median(func(m *measurement) float64 { return m.busiestShare(service) })
+		p.BusiestCPU[service] = median(func(m *measurement) float64 {
+			return m.perPersonHour(1000 * m.used.cpu.of(service).highest())
+		})
 	}
 	for _, part := range undivided {
 		p.PeoplePerCore[part] = median(func(m *measurement) float64 { return m.peoplePerCore(part) })
@@ -180,6 +185,7 @@ func tabulate(points []point) *summary.Table {
 	row("CPU ratio", "%.2f", func(p point) any { return p.CPURatio })
 	row("its range", "%.2f", func(p point) any { return p.CPURatioRange })
 	for _, service := range services {
+		row("CPU ms of the busiest "+service, "%.0f", func(p point) any { return p.BusiestCPU[service] })
 		row("busiest share of "+service, "%.2f", func(p point) any { return p.BusiestShare[service] })
 	}
 	for _, part := range undivided {

@@ -36,6 +36,9 @@ type Cluster interface {
 
 // Injector executes the steps of one scenario.
 type Injector struct {
+	// Probe is required for steps that ask for a probe. It receives the processes that are cut off.
+	Probe func(ctx context.Context, isolated []string) error
+
 	cluster Cluster
 	links   *Links
 	log     *checker.Log
@@ -91,7 +94,8 @@ func (inj *Injector) step(ctx context.Context, s *scenario.Step) error {
 	switch s.Action() {
 	case scenario.Cut, scenario.Hold:
 		defer inj.log.BeginFault(checker.Other, s.Link().String())()
-		proxies := inj.links.between(inj.processes(s.Link().From), inj.processes(s.Link().To))
+		isolated := inj.processes(s.Link().From)
+		proxies := inj.links.between(isolated, inj.processes(s.Link().To))
 		for _, proxy := range proxies {
 			if s.Action() == scenario.Cut {
 				proxy.Cut()
@@ -99,11 +103,14 @@ func (inj *Injector) step(ctx context.Context, s *scenario.Step) error {
 				proxy.Blackhole()
 			}
 		}
-		lifecycle.Sleep(ctx, s.For)
+		var err error
+		if lifecycle.Sleep(ctx, s.For) && s.Probe {
+			err = inj.Probe(context.WithoutCancel(ctx), isolated)
+		}
 		for _, proxy := range proxies {
 			proxy.Heal()
 		}
-		return nil
+		return err
 	case scenario.Add:
 		return inj.each(s.Target(), func(name string) error { return inj.join(ctx, name) })
 	case scenario.Remove:

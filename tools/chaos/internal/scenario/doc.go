@@ -21,5 +21,6 @@
 //
 // A target is a process ("fanout-2", "nats", "postgres"), every process of a service ("fanout"), or
 // one running process chosen round-robin ("next fanout"). A link is "CLIENT to SERVER", where both
-// are targets. Avoid overlapping faults on one link, because the first to end heals it.
+// are targets. Avoid overlapping faults on one link, because the first to end heals it. With
+// "probe: true", a new client of each ready gateway must post and receive before the link heals.
 package scenario

@@ -31,6 +31,8 @@ type Step struct {
 	Every time.Duration `yaml:"every"`
 	// For is how long Pause, Cut and Hold last.
 	For time.Duration `yaml:"for"`
+	// Probe makes new clients connect, post and receive at the end of a Cut or a Hold, before the link heals.
+	Probe bool `yaml:"probe"`
 
 	// Exactly one action is set.
 	Kill   Target `yaml:"kill"`
@@ -163,6 +165,8 @@ func (s *Step) check() error {
 		return fmt.Errorf(`%s requires "for"`, set[0])
 	case !hasDuration && s.For != 0:
 		return fmt.Errorf(`%s does not accept "for"`, set[0])
+	case s.Probe && s.Link() == (Link{}):
+		return errors.New(`only cut and hold accept "probe"`)
 	case s.Every > 0 && s.For >= s.Every:
 		return errors.New(`"for" must be shorter than "every"`)
 	case s.Target().Service == "postgres" && set[0] != Kill:
