@@ -142,8 +142,8 @@ defaults:
     startup: {periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 150}
     # -- Liveness probe timing. The probe does not check dependencies.
     liveness: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
-    # -- Readiness probe timing. A pod is ready from the end of startup until it drains.
-    readiness: {periodSeconds: 3, timeoutSeconds: 3, failureThreshold: 5}
+    # -- Readiness probe timing. The default removes a gateway 2 seconds after it withdraws, or after 16 without a response.
+    readiness: {periodSeconds: 1, timeoutSeconds: 8, failureThreshold: 2}
   topologySpread:
     # -- Spread pods across zones and nodes.
     enabled: true

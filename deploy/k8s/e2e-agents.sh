@@ -6,7 +6,7 @@ t() { kubectl -n "$turns" "$@"; }
 logged() { { harness_log && harness_log --previous; } 2>/dev/null | grep -E -m 1 -- "$1" || [ "${PIPESTATUS[1]}" = 0 ]; }
 restart_harness() { k delete pod -l app.kubernetes.io/component=agent-probe; }
 # upgrade [FLAGS...] does not wait, because the harness may refuse to start.
-upgrade() { helm upgrade apiary charts/apiary -n "$namespace" --reuse-values "${agent[@]}" "$@" >/dev/null; }
+upgrade() { helm upgrade apiary charts/apiary -n "$namespace" --reset-then-reuse-values "${agent[@]}" "$@" >/dev/null; }
 has_step() { apiary agent steps "$prompt" 2>/dev/null | grep -- "$1"; }
 # sleeping succeeds if a turn runs sleep, and sets $pod.
 sleeping() {

@@ -51,7 +51,7 @@ k create secret generic apiary-keys --from-literal client-secret=end-to-end-secr
 	--from-literal escrow-secret=insecure-evaluation-only-escrow-secret
 start_dex
 # Without --wait, the declaration is applied while the old ingest pods run, which do not allow this issuer.
-helm upgrade apiary charts/apiary -n "$namespace" --reuse-values -f deploy/k8s/e2e-sign-in.yaml >/dev/null
+helm upgrade apiary charts/apiary -n "$namespace" --reset-then-reuse-values -f deploy/k8s/e2e-sign-in.yaml >/dev/null
 await replaced
 forward dex :5556
 dex=$forwarded

@@ -12,7 +12,7 @@ in_pod() {
 }
 client() { in_pod /service client "$@"; }
 operator() { k exec operator -- env "APIARY_AUTH_KEY=$operator_key" /service "$@" --ingest apiary-ingest-peers:7401; }
-upgrade() { helm upgrade apiary charts/apiary -n "$namespace" --reuse-values --wait "$@" >/dev/null; }
+upgrade() { helm upgrade apiary charts/apiary -n "$namespace" --reset-then-reuse-values --wait "$@" >/dev/null; }
 communities() { upgrade --set-json "communities=$1"; }
 store_keys() { k create secret generic apiary-keys --from-file="$work/keys" --dry-run=client -o yaml | k apply -f - >/dev/null; }
 keygen() { apiary auth keygen "$work/keys" "$@" >/dev/null; }
@@ -30,6 +30,9 @@ refused() {
 	done
 	return 1
 }
+# lacks SERVICE PATTERN succeeds if a pod of the service has logged that a dependency is down for that reason.
+lacks() { k logs -l "app.kubernetes.io/component=$1" --tail -1 | grep -E -- "dependency is down.*$2" | tail -n 1; }
+set_postgres_url() { k patch secret apiary-evaluation -p "{\"data\": {\"postgres-url\": \"$(printf %s "$1" | base64 | tr -d '\n')\"}}"; }
 # signs_with PUBKEY fails unless the relay signs a new channel with that key.
 signs_with() {
 	local id=c$RANDOM
@@ -48,6 +51,18 @@ k wait --for=condition=Ready --timeout=5m pod/operator
 await client channel create welcome
 in_pod sh -c 'echo minutes >/data/minutes.txt'
 client send welcome "an old message" --attach /data/minutes.txt
+
+step "restart ingest and search with a wrong Postgres password"
+url=$(k get secret apiary-evaluation -o 'jsonpath={.data.postgres-url}' | base64 -d)
+set_postgres_url "${url/@/-wrong@}"
+k rollout restart deployment/apiary-{ingest,search} >/dev/null
+for name in ingest search; do
+	await lacks "$name" "password authentication failed"
+	! k rollout status --timeout=15s "deployment/apiary-$name" || fail "the rollout of $name succeeded"
+done
+for _ in {1..10}; do client ping; done
+set_postgres_url "$url"
+restart ingest search
 
 step "set another relay key without naming the old one"
 keygen --relay

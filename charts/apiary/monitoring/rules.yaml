@@ -3,6 +3,17 @@
 groups:
   - name: apiary-slos
     rules:
+      # Connections have their own SLO, because the requests of connected people far outnumber them.
+      - record: apiary:slo_objective:ratio
+        labels: {slo: connect-availability}
+        expr: 0.999 * group by (relay) (up{relay!=""})
+      - record: apiary:slo_requests:rate5m
+        labels: {slo: connect-availability}
+        expr: sum by (relay) (rate(apiary_gateway_upgrades_total{relay!="", outcome=~"accepted|unavailable|connection_limit"}[5m]))
+      - record: apiary:slo_successes:rate5m
+        labels: {slo: connect-availability}
+        expr: sum by (relay) (rate(apiary_gateway_upgrades_total{relay!="", outcome="accepted"}[5m]))
+
       - record: apiary:slo_objective:ratio
         labels: {slo: write-availability}
         expr: 0.999 * group by (relay) (up{relay!=""})
@@ -28,10 +39,10 @@ groups:
         expr: 0.999 * group by (relay) (up{relay!=""})
       - record: apiary:slo_requests:rate5m
         labels: {slo: read-availability}
-        expr: sum by (relay) (rate(apiary_search_request_duration_seconds_count{relay!=""}[5m]))
+        expr: sum by (relay) (rate(apiary_gateway_reads_total{relay!=""}[5m]))
       - record: apiary:slo_successes:rate5m
         labels: {slo: read-availability}
-        expr: sum by (relay) (rate(apiary_search_request_duration_seconds_count{relay!="", reason!~"overloaded|timeout|internal"}[5m]))
+        expr: sum by (relay) (rate(apiary_gateway_reads_total{relay!="", outcome="accepted"}[5m]))
 
       - record: apiary:slo_objective:ratio
         labels: {slo: read-latency}
@@ -103,13 +114,19 @@ groups:
       # The offset ignores replicas that have just started.
       - record: apiary:dependency_up:avg2m
         expr: |-
+          avg_over_time(apiary_dependency_up{relay!=""}[2m])
+          and apiary_dependency_up{relay!=""} and apiary_dependency_up{relay!=""} offset 2m
+      # This has a value only while all replicas of some service fail the check.
+      - record: apiary:postgres_failing:avg2m
+        expr: |-
           min by (relay, dependency) (
-            avg_over_time(apiary_dependency_up{relay!=""}[2m])
-            and apiary_dependency_up{relay!=""} and apiary_dependency_up{relay!=""} offset 2m)
+            max by (relay, job, dependency) (apiary:dependency_up:avg2m{relay!="", dependency="postgres"})) < 0.6
+      # A gateway that is not ready gets no connections, so it cannot count their failures.
       - alert: ApiaryServiceDown
         expr: |-
           group by (relay, job) (last_over_time(up{relay!=""}[24h]))
-          unless max by (relay, job) (up{relay!=""}) == 1
+          unless max by (relay, job) (
+            up{relay!=""} unless on (relay, job, instance) apiary_ready{relay!="", job="gateway"} == 0) == 1
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -122,21 +139,23 @@ groups:
           summary: "A replica of {{ $labels.job }} keeps restarting."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryreplicarestarting
       - alert: ApiaryPostgresFailing
-        expr: apiary:dependency_up:avg2m{relay!="", dependency="postgres"} < 0.6
+        expr: apiary:postgres_failing:avg2m{relay!=""}
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Postgres is unreachable, out of disk space or waiting for its standby."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarypostgresfailing
       - alert: ApiaryNATSFailing
-        expr: apiary:dependency_up:avg2m{relay!="", dependency="nats"} < 0.6
+        expr: min by (relay, dependency) (apiary:dependency_up:avg2m{relay!="", dependency="nats"}) < 0.6
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "NATS is unreachable, so delivery is late and presence fails."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarynatsfailing
       - alert: ApiaryDependencyFailing
-        expr: apiary:dependency_up:avg2m{relay!="", dependency!~"postgres|nats"} < 0.6
+        expr: |-
+          min by (relay, dependency) (apiary:dependency_up:avg2m{relay!="", dependency!="nats"}) < 0.6
+          unless apiary:postgres_failing:avg2m{relay!=""}
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -84,7 +84,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'up{relay="r", job="gateway"}', values: 1x480}
-      - {series: 'apiary_search_request_duration_seconds_count{relay="r", reason="timeout"}', values: 0+100x10}
+      - {series: 'apiary_gateway_reads_total{relay="r", outcome="unavailable"}', values: 0+100x10}
       - {series: 'apiary_gateway_event_duration_seconds_count{relay="r"}', values: 0+100x10}
       - {series: 'apiary_gateway_event_duration_seconds_bucket{relay="r", le="0.5"}', values: 0+50x10}
       - {series: 'apiary_gateway_req_duration_seconds_count{relay="r"}', values: 0+100x10}
@@ -99,6 +99,50 @@ tests:
           - {labels: '{alertname="ApiaryErrorBudgetFastBurn", slo="read-latency"}', value: 1}
           - {labels: '{alertname="ApiaryErrorBudgetFastBurn", slo="delivery-latency"}', value: 1}
           - {labels: '{alertname="ApiaryErrorBudgetFastBurn", slo="read-availability"}', value: 1}
+  - name: one gateway refuses new connections, while the connected people are served
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="gateway"}', values: 1x70}
+      - {series: 'apiary_gateway_event_results_total{relay="r", reason="accepted"}', values: 0+6000x70}
+      - {series: 'apiary_gateway_reads_total{relay="r", outcome="accepted"}', values: 0+60000x70}
+      - {series: 'apiary_gateway_upgrades_total{relay="r", instance="a", outcome="accepted"}', values: 0+20x60 1200x9}
+      - {series: 'apiary_gateway_upgrades_total{relay="r", instance="b", outcome="unavailable"}', values: _x60 0+20x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 66m
+        exp_samples:
+          - {labels: '{alertname="ApiaryErrorBudgetFastBurn", slo="connect-availability"}', value: 1}
+  - name: one gateway is not ready, and then none is
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="gateway", instance="a"}', values: 1x20}
+      - {series: 'up{relay="r", job="gateway", instance="b"}', values: 1x20}
+      - {series: 'apiary_ready{relay="r", job="gateway", instance="a"}', values: 0x20}
+      - {series: 'apiary_ready{relay="r", job="gateway", instance="b"}', values: 1x10 0x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{alertname="ApiaryServiceDown", job="gateway"}', value: 1}
+  - name: one search replica loses Postgres, and the other serves every client
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="gateway"}', values: 1x20}
+      - {series: 'apiary_gateway_reads_total{relay="r", outcome="accepted"}', values: 0+30x20}
+      - {series: 'apiary_search_request_duration_seconds_count{relay="r", reason="overloaded"}', values: 0x5 30x15}
+      - {series: 'apiary_dependency_up{relay="r", job="search", instance="a", dependency="postgres"}', values: 1x20}
+      - {series: 'apiary_dependency_up{relay="r", job="search", instance="b", dependency="postgres"}', values: 1x5 0x15}
+    promql_expr_test:
+      - expr: max_over_time(ALERTS{severity="critical"}[20m])
+        eval_time: 20m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ApiaryDependencyFailing"}', value: 1}
   - name: brief failover and a starting replica
     interval: 1m
     input_series:

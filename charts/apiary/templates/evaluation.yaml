@@ -47,7 +47,7 @@ spec:
   selector:
     {{- include "apiary.selector" $pg | nindent 4 }}
   ports:
-    - {name: postgres, port: 5432, targetPort: postgres}
+    - {name: postgres, port: 5432, targetPort: postgres, appProtocol: tcp}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -131,8 +131,8 @@ spec:
   selector:
     {{- include "apiary.selector" $nats | nindent 4 }}
   ports:
-    - {name: nats, port: 4222, targetPort: nats}
-    - {name: cluster, port: 6222, targetPort: cluster}
+    - {name: nats, port: 4222, targetPort: nats, appProtocol: tcp}
+    - {name: cluster, port: 6222, targetPort: cluster, appProtocol: tcp}
 ---
 apiVersion: apps/v1
 kind: StatefulSet

@@ -2,12 +2,13 @@
 {{- $m := .Values.migrations }}
 {{- $ctx := dict "root" . "name" "migrate" }}
 {{- $separateSecret := not (or (empty .Values.postgres.migration.existingSecret) .Values.evaluation.enabled) }}
-{{- $pod := include "apiary.migratePod" (dict "root" . "ctx" $ctx "separateSecret" $separateSecret) }}
-{{- /* The bundled Postgres is part of the release, so it can be migrated only after install. */}}
-{{- $when := .Values.evaluation.enabled | ternary "post-install,pre-upgrade" "pre-install,pre-upgrade" }}
+{{- /* No hook can migrate a new bundled Postgres: it does not exist before the install, and the install waits for
+pods that wait for the migration. */}}
+{{- $hooked := and $m.useHelmHooks (not (and .Values.evaluation.enabled .Release.IsInstall)) }}
+{{- $pod := include "apiary.migratePod" (dict "root" . "ctx" $ctx "separateSecret" $separateSecret "hooked" $hooked) }}
 {{- /* Jobs are immutable, so a plain Job's name includes a hash of its spec. */}}
-{{- $suffix := $m.useHelmHooks | ternary "" (printf "-%s" (sha256sum (printf "%s %v %v" $pod $m.activeDeadlineSeconds $m.backoffLimit) | trunc 8)) }}
-{{- $hook := dict "helm.sh/hook" $when "helm.sh/hook-weight" "0" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $suffix := $hooked | ternary "" (printf "-%s" (sha256sum (printf "%s %v %v" $pod $m.activeDeadlineSeconds $m.backoffLimit) | trunc 8)) }}
+{{- $hook := dict "helm.sh/hook" "pre-install,pre-upgrade" "helm.sh/hook-weight" "0" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" "helm.sh/hook-output-log-policy" "hook-failed" }}
 {{- $annotations := default dict $m.annotations }}
 {{- if .Values.networkPolicy.enabled }}
 {{- $before := merge (dict "helm.sh/hook-weight" "-1") $hook }}
@@ -16,7 +17,7 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  {{- include "apiary.metadata" (merge (dict "annotations" (merge ($m.useHelmHooks | ternary $before dict) $annotations)) $ctx) | nindent 2 }}
+  {{- include "apiary.metadata" (merge (dict "suffix" ($m.useHelmHooks | ternary $suffix "") "annotations" (merge ($hooked | ternary $before dict) $annotations)) $ctx) | nindent 2 }}
 spec:
   {{- include "apiary.podSelector" $ctx | nindent 2 }}
   policyTypes: [Ingress, Egress]
@@ -31,7 +32,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- include "apiary.metadata" (merge (dict "suffix" $suffix "annotations" (merge ($m.useHelmHooks | ternary $hook dict) $annotations)) $ctx) | nindent 2 }}
+  {{- include "apiary.metadata" (merge (dict "suffix" $suffix "annotations" (merge ($hooked | ternary $hook dict) $annotations)) $ctx) | nindent 2 }}
 spec:
   activeDeadlineSeconds: {{ int64 $m.activeDeadlineSeconds }}
   backoffLimit: {{ $m.backoffLimit }}
@@ -63,6 +64,20 @@ spec:
   restartPolicy: Never
   securityContext:
     {{- include "apiary.podSecurity" (dict "root" .root) | nindent 4 }}
+  {{- if and $v.evaluation.enabled (not .hooked) }}
+  # Otherwise, the Job's backoff would grow to minutes while Postgres starts.
+  initContainers:
+    - name: await-postgres
+      image: {{ $v.evaluation.postgres.image }}
+      imagePullPolicy: {{ $v.image.pullPolicy }}
+      command: [sh, -c, "until pg_isready -h {{ include "apiary.fullname" .root }}-postgres -U apiary; do sleep 1; done"]
+      securityContext:
+        {{- include "apiary.containerSecurity" . | nindent 8 }}
+      {{- with $v.migrations.resources }}
+      resources:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+  {{- end }}
   containers:
     - name: migrate
       image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}

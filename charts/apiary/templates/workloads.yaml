@@ -4,6 +4,8 @@
 {{- $ctx := dict "root" $ "name" $name }}
 {{- $environment := include "apiary.environment" (dict "root" $ "name" $name "component" $component "all" $all "settings" $s) }}
 {{- $grace := add $s.drain.preStopSeconds $s.drain.timeoutSeconds 15 }}
+{{- /* An internal port carries both gRPC and HTTP/1.1, so a proxy must pass its bytes on unchanged. */}}
+{{- $appProtocol := eq $component.protocol "http" | ternary "http" (empty $.Values.internalTLS.issuer | ternary "tcp" "tls") }}
 {{- $revision := dict }}
 {{- if eq $name "ingest" }}
 {{- $revision = dict "apiary/revision" (include "apiary.ingestRevision" $) }}
@@ -33,10 +35,6 @@ spec:
   replicas: {{ $s.replicas }}
   {{- end }}
   revisionHistoryLimit: 5
-  {{- if has $name (list "ingest" "audit") }}
-  # A pod that reaches Postgres late checks its keys late. The old pods must outlast that check.
-  minReadySeconds: 20
-  {{- end }}
   strategy:
     {{- if $s.recreate }}
     type: Recreate
@@ -89,7 +87,7 @@ spec:
             - {name: {{ $component.protocol }}, containerPort: {{ $component.port }}}
             - {name: admin, containerPort: {{ include "apiary.adminPort" . }}}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             {{- with $s.probes.startup }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -151,7 +149,7 @@ spec:
   selector:
     {{- include "apiary.selector" $ctx | nindent 4 }}
   ports:
-    - {name: {{ $component.protocol }}, port: {{ $component.port }}, targetPort: {{ $component.protocol }}, appProtocol: {{ eq $component.protocol "grpc" | ternary "kubernetes.io/h2c" "http" }}}
+    - {name: {{ $component.protocol }}, port: {{ $component.port }}, targetPort: {{ $component.protocol }}, appProtocol: {{ $appProtocol }}}
     - {name: admin, port: {{ include "apiary.adminPort" . }}, targetPort: admin, appProtocol: http}
 {{- with $revision }}
 ---
@@ -165,7 +163,7 @@ spec:
   selector:
     {{- merge (include "apiary.selector" $ctx | fromYaml) . | toYaml | nindent 4 }}
   ports:
-    - {name: {{ $component.protocol }}, port: {{ $component.port }}, targetPort: {{ $component.protocol }}, appProtocol: kubernetes.io/h2c}
+    - {name: {{ $component.protocol }}, port: {{ $component.port }}, targetPort: {{ $component.protocol }}, appProtocol: {{ $appProtocol }}}
 {{- end }}
 {{- if and $s.autoscaling.enabled $.Values.keda.enabled }}
 ---

@@ -145,6 +145,38 @@ spec:
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: nats
 ---
+# Source: apiary/templates/migrate.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: apiary-migrate-624e8e0f
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: migrate
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.6.0
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: "apiary"
+      app.kubernetes.io/instance: "apiary"
+      app.kubernetes.io/component: migrate
+  policyTypes: [Ingress, Egress]
+  egress:
+    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    - ports: [{port: 5432}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: postgres
+---
 # Source: apiary/templates/networkpolicy.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -1216,7 +1248,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: postgres
   ports:
-    - {name: postgres, port: 5432, targetPort: postgres}
+    - {name: postgres, port: 5432, targetPort: postgres, appProtocol: tcp}
 ---
 # Source: apiary/templates/evaluation.yaml
 apiVersion: v1
@@ -1241,8 +1273,8 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: nats
   ports:
-    - {name: nats, port: 4222, targetPort: nats}
-    - {name: cluster, port: 6222, targetPort: cluster}
+    - {name: nats, port: 4222, targetPort: nats, appProtocol: tcp}
+    - {name: cluster, port: 6222, targetPort: cluster, appProtocol: tcp}
 ---
 # Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
@@ -1267,7 +1299,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: audit
   ports:
-    - {name: grpc, port: 7404, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7404, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1293,7 +1325,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: fanout
   ports:
-    - {name: grpc, port: 7402, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7402, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1345,7 +1377,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: ingest
   ports:
-    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1371,7 +1403,7 @@ spec:
     app.kubernetes.io/instance: apiary
     app.kubernetes.io/name: apiary
   ports:
-    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: tcp}
 ---
 # Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
@@ -1396,7 +1428,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: media
   ports:
-    - {name: grpc, port: 7406, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7406, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1422,7 +1454,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: search
   ports:
-    - {name: grpc, port: 7403, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7403, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1448,7 +1480,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: workflow
   ports:
-    - {name: grpc, port: 7405, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7405, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1468,8 +1500,6 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 5
-  # A pod that reaches Postgres late checks its keys late. The old pods must outlast that check.
-  minReadySeconds: 20
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -1542,7 +1572,7 @@ spec:
             - {name: grpc, containerPort: 7404}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -1553,9 +1583,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -1653,7 +1683,7 @@ spec:
             - {name: grpc, containerPort: 7402}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -1664,9 +1694,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -1766,7 +1796,7 @@ spec:
             - {name: http, containerPort: 3000}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -1777,9 +1807,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -1807,8 +1837,6 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 5
-  # A pod that reaches Postgres late checks its keys late. The old pods must outlast that check.
-  minReadySeconds: 20
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -1886,7 +1914,7 @@ spec:
             - {name: grpc, containerPort: 7401}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -1897,9 +1925,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -1998,7 +2026,7 @@ spec:
             - {name: grpc, containerPort: 7406}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -2009,9 +2037,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -2118,7 +2146,7 @@ spec:
             - {name: grpc, containerPort: 7403}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -2129,9 +2157,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -2231,7 +2259,7 @@ spec:
             - {name: grpc, containerPort: 7405}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -2242,9 +2270,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -2425,10 +2453,10 @@ spec:
         - {name: data, emptyDir: {}}
 ---
 # Source: apiary/templates/migrate.yaml
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
+apiVersion: batch/v1
+kind: Job
 metadata:
-  name: apiary-migrate
+  name: apiary-migrate-624e8e0f
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: migrate
@@ -2438,27 +2466,65 @@ metadata:
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
     helm.sh/chart: apiary-0.6.0
-  annotations:
-    helm.sh/hook: post-install,pre-upgrade
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-weight: "-1"
 spec:
-  podSelector:
-    matchLabels:
-      app.kubernetes.io/name: "apiary"
-      app.kubernetes.io/instance: "apiary"
-      app.kubernetes.io/component: migrate
-  policyTypes: [Ingress, Egress]
-  egress:
-    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
-    - ports: [{port: 5432}]
-      to:
-        -
-          podSelector:
-            matchLabels:
-              app.kubernetes.io/name: "apiary"
-              app.kubernetes.io/instance: "apiary"
-              app.kubernetes.io/component: postgres
+  activeDeadlineSeconds: 21600
+  backoffLimit: 10
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: migrate
+        app.kubernetes.io/instance: apiary
+        app.kubernetes.io/name: apiary
+        app.kubernetes.io/part-of: apiary
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      # Each attempt gets a new pod, which preserves the logs of failed attempts.
+      restartPolicy: Never
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      # Otherwise, the Job's backoff would grow to minutes while Postgres starts.
+      initContainers:
+        - name: await-postgres
+          image: postgres:17-bookworm
+          imagePullPolicy: IfNotPresent
+          command: [sh, -c, "until pg_isready -h apiary-postgres -U apiary; do sleep 1; done"]
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          resources:
+            limits:
+              memory: 256Mi
+            requests:
+              cpu: 50m
+              memory: 64Mi
+      containers:
+        - name: migrate
+          image: apiary/apiary:dev
+          imagePullPolicy: Never
+          args: [migrate, up]
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          env:
+            - name: DATABASE_URL
+              valueFrom:
+                secretKeyRef:
+                  name: "apiary-evaluation"
+                  key: "postgres-url"
+          resources:
+            limits:
+              memory: 256Mi
+            requests:
+              cpu: 50m
+              memory: 64Mi
 ---
 # Source: apiary/templates/tests/selftest.yaml
 # Exercises every service in a temporary community.
@@ -2640,65 +2706,3 @@ spec:
           resources:
             requests: {cpu: 10m, memory: 32Mi}
             limits: {memory: 128Mi}
----
-# Source: apiary/templates/migrate.yaml
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: apiary-migrate
-  namespace: "apiary"
-  labels:
-    app.kubernetes.io/component: migrate
-    app.kubernetes.io/instance: apiary
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/name: apiary
-    app.kubernetes.io/part-of: apiary
-    app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.6.0
-  annotations:
-    helm.sh/hook: post-install,pre-upgrade
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-weight: "0"
-spec:
-  activeDeadlineSeconds: 21600
-  backoffLimit: 10
-  template:
-    metadata:
-      labels:
-        app.kubernetes.io/component: migrate
-        app.kubernetes.io/instance: apiary
-        app.kubernetes.io/name: apiary
-        app.kubernetes.io/part-of: apiary
-    spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      # Each attempt gets a new pod, which preserves the logs of failed attempts.
-      restartPolicy: Never
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      containers:
-        - name: migrate
-          image: apiary/apiary:dev
-          imagePullPolicy: Never
-          args: [migrate, up]
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          env:
-            - name: DATABASE_URL
-              valueFrom:
-                secretKeyRef:
-                  name: "apiary-evaluation"
-                  key: "postgres-url"
-          resources:
-            limits:
-              memory: 256Mi
-            requests:
-              cpu: 50m
-              memory: 64Mi

@@ -362,7 +362,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: audit
   ports:
-    - {name: grpc, port: 7404, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7404, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -388,7 +388,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: fanout
   ports:
-    - {name: grpc, port: 7402, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7402, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -440,7 +440,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: ingest
   ports:
-    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -466,7 +466,7 @@ spec:
     app.kubernetes.io/instance: apiary
     app.kubernetes.io/name: apiary
   ports:
-    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: tcp}
 ---
 # Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
@@ -491,7 +491,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: media
   ports:
-    - {name: grpc, port: 7406, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7406, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -517,7 +517,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: search
   ports:
-    - {name: grpc, port: 7403, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7403, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -543,7 +543,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: workflow
   ports:
-    - {name: grpc, port: 7405, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7405, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -563,8 +563,6 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
-  # A pod that reaches Postgres late checks its keys late. The old pods must outlast that check.
-  minReadySeconds: 20
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -637,7 +635,7 @@ spec:
             - {name: grpc, containerPort: 7404}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -648,9 +646,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -748,7 +746,7 @@ spec:
             - {name: grpc, containerPort: 7402}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -759,9 +757,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -859,7 +857,7 @@ spec:
             - {name: http, containerPort: 3000}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -870,9 +868,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -900,8 +898,6 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
-  # A pod that reaches Postgres late checks its keys late. The old pods must outlast that check.
-  minReadySeconds: 20
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -975,7 +971,7 @@ spec:
             - {name: grpc, containerPort: 7401}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -986,9 +982,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -1087,7 +1083,7 @@ spec:
             - {name: grpc, containerPort: 7406}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -1098,9 +1094,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -1207,7 +1203,7 @@ spec:
             - {name: grpc, containerPort: 7403}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -1218,9 +1214,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -1320,7 +1316,7 @@ spec:
             - {name: grpc, containerPort: 7405}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -1331,9 +1327,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}

@@ -1328,7 +1328,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: audit
   ports:
-    - {name: grpc, port: 7404, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7404, targetPort: grpc, appProtocol: tls}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1357,7 +1357,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: fanout
   ports:
-    - {name: grpc, port: 7402, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7402, targetPort: grpc, appProtocol: tls}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1415,7 +1415,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: ingest
   ports:
-    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: tls}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1444,7 +1444,7 @@ spec:
     app.kubernetes.io/instance: apiary
     app.kubernetes.io/name: apiary
   ports:
-    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: tls}
 ---
 # Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
@@ -1472,7 +1472,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: media
   ports:
-    - {name: grpc, port: 7406, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7406, targetPort: grpc, appProtocol: tls}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1501,7 +1501,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: search
   ports:
-    - {name: grpc, port: 7403, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7403, targetPort: grpc, appProtocol: tls}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1530,7 +1530,7 @@ spec:
     app.kubernetes.io/instance: "apiary"
     app.kubernetes.io/component: workflow
   ports:
-    - {name: grpc, port: 7405, targetPort: grpc, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7405, targetPort: grpc, appProtocol: tls}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/agents.yaml
@@ -1641,8 +1641,6 @@ metadata:
     owner: platform
 spec:
   revisionHistoryLimit: 5
-  # A pod that reaches Postgres late checks its keys late. The old pods must outlast that check.
-  minReadySeconds: 20
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -1728,7 +1726,7 @@ spec:
             - {name: grpc, containerPort: 7404}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -1739,9 +1737,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -1875,7 +1873,7 @@ spec:
             - {name: grpc, containerPort: 7402}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -1886,9 +1884,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -2019,7 +2017,7 @@ spec:
             - {name: http, containerPort: 3000}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -2030,9 +2028,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -2080,8 +2078,6 @@ metadata:
     owner: platform
 spec:
   revisionHistoryLimit: 5
-  # A pod that reaches Postgres late checks its keys late. The old pods must outlast that check.
-  minReadySeconds: 20
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -2170,7 +2166,7 @@ spec:
             - {name: grpc, containerPort: 7401}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -2181,9 +2177,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -2322,7 +2318,7 @@ spec:
             - {name: grpc, containerPort: 7406}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -2333,9 +2329,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -2478,7 +2474,7 @@ spec:
             - {name: grpc, containerPort: 7403}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -2489,9 +2485,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -2635,7 +2631,7 @@ spec:
             - {name: grpc, containerPort: 7405}
             - {name: admin, containerPort: 9090}
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /healthz, port: admin}
             failureThreshold: 150
             periodSeconds: 2
             timeoutSeconds: 2
@@ -2646,9 +2642,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            failureThreshold: 5
-            periodSeconds: 3
-            timeoutSeconds: 3
+            failureThreshold: 2
+            periodSeconds: 1
+            timeoutSeconds: 8
           lifecycle:
             preStop:
               sleep: {seconds: 5}
@@ -3068,6 +3064,7 @@ metadata:
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
     helm.sh/hook-weight: "-1"
     owner: platform
 spec:
@@ -3289,6 +3286,7 @@ metadata:
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
     helm.sh/hook-weight: "0"
     owner: platform
 spec:

@@ -12,11 +12,17 @@ tests:
     asserts:
       - equal: {path: 'metadata.annotations["helm.sh/hook"]', value: "pre-install,pre-upgrade"}
       - equal: {path: metadata.name, value: apiary-migrate}
-  - it: runs after install with the bundled Postgres
+  - it: runs during the install of the bundled Postgres, because the pods wait for it
     set: {evaluation.enabled: true}
     documentSelector: {path: kind, value: Job}
     asserts:
-      - equal: {path: 'metadata.annotations["helm.sh/hook"]', value: "post-install,pre-upgrade"}
+      - notExists: {path: metadata.annotations}
+  - it: runs before an upgrade with the bundled Postgres
+    set: {evaluation.enabled: true}
+    release: {upgrade: true}
+    documentSelector: {path: kind, value: Job}
+    asserts:
+      - equal: {path: 'metadata.annotations["helm.sh/hook"]', value: "pre-install,pre-upgrade"}
   - it: uses a plain Job with a hashed name when hooks are disabled
     set: {migrations.useHelmHooks: false}
     documentSelector: {path: kind, value: Job}

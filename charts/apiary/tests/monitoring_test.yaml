@@ -7,7 +7,7 @@ tests:
     templates: [templates/monitoring.yaml]
     set:
       prometheusRule:
-        {enabled: true, disabled: [ApiaryDeadLetters], alertLabels: {team: chat}, objectives: {write-availability: 0.9995}}
+        {enabled: true, disabled: [ApiaryDeadLetters], alertLabels: {team: chat}, objectives: {connect-availability: 0.9995}}
     asserts:
       - equal: {path: "spec.groups[0].rules[0].expr", value: '0.9995 * group by (relay) (up{relay="chat/apiary"})'}
       - equal:

@@ -32,7 +32,7 @@ tests:
     asserts:
       - equal: {path: "spec.template.spec.containers[0].livenessProbe.httpGet", value: {path: /healthz, port: admin}}
       - equal: {path: "spec.template.spec.containers[0].readinessProbe.httpGet", value: {path: /readyz, port: admin}}
-      - equal: {path: "spec.template.spec.containers[0].startupProbe.httpGet", value: {path: /readyz, port: admin}}
+      - equal: {path: "spec.template.spec.containers[0].startupProbe.httpGet", value: {path: /healthz, port: admin}}
   - it: runs as non-root with a read-only root filesystem
     documentSelector: {path: kind, value: Deployment, matchMany: true}
     asserts:
@@ -49,6 +49,15 @@ tests:
     asserts:
       - equal: {path: spec.clusterIP, value: None}
       - equal: {path: spec.publishNotReadyAddresses, value: true}
+  - it: declares a port that carries gRPC and HTTP/1.1 as opaque
+    documentSelector: {path: metadata.name, value: apiary-media-peers}
+    asserts:
+      - equal: {path: "spec.ports[0].appProtocol", value: tcp}
+  - it: declares an encrypted port as TLS
+    set: {internalTLS.issuer: internal}
+    documentSelector: {path: metadata.name, value: apiary-ingest-current}
+    asserts:
+      - equal: {path: "spec.ports[0].appProtocol", value: tls}
   - it: applies per-component image tags
     set: {image: {tag: "1.2.3", tags: {fanout: "1.2.4"}}}
     documentSelector: {path: "[?(@.kind == 'Deployment' && @.metadata.name == 'apiary-fanout')].kind", value: Deployment}
