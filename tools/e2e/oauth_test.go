@@ -206,8 +206,8 @@ func testOAuthTheft(t *testing.T, o *office) {
 	require.False(t, o.works(t, first.RefreshToken))
 	refused(redeem())
 
-	_, err := o.c.DB().Exec(t.Context(), `UPDATE ingest.credentials SET access_until = now() WHERE secret_hash = sha256($1)`,
-		[]byte(first.AccessToken))
+	_, err := o.c.DB().Exec(t.Context(),
+		`UPDATE ingest.credentials SET access_until = now() WHERE secret_hash = sha256($1)`, []byte(first.AccessToken))
 	require.NoError(t, err)
 	require.False(t, o.works(t, first.AccessToken), "expired")
 	second, _ := refresh(first.RefreshToken)

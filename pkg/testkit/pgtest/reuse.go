@@ -43,7 +43,7 @@ func (r Reuse) Run() int {
 	reusing = true
 	code := r.M.Run()
 	for _, db := range spares {
-		_ = db.drop(context.Background()) // the server is temporary, and no test is left to fail
+		_ = db.drop(context.Background()) //nolint:forbidigo // no test is left to give a context, or to fail
 	}
 	return code
 }
