@@ -76,6 +76,13 @@ func TestOpenConversation_EmitsStateEvents(t *testing.T) {
 	require.Nil(t, row)
 }
 
+func TestOpenConversation_WithOneself(t *testing.T) {
+	f := newCommandFixture(t)
+	notes := f.open("alice", "alice")
+	require.Equal(t, rolesByKey("alice", "member"), membersOf(f.Fixture, notes))
+	require.NotEqual(t, notes, f.open("bob", "alice"))
+}
+
 func TestOpenConversation_OnePerParticipantSet(t *testing.T) {
 	f := newCommandFixture(t)
 	both := f.open("alice", "bob")

@@ -177,7 +177,11 @@ func TestParse_ConversationCommands(t *testing.T) {
 		msg  string
 	}{
 		{"no participants", 41010, nil, nil, tooFew},
-		{"only the author", 41010, []nostrtest.Option{p("alice")}, nil, tooFew},
+		{
+			"only the author", 41010,
+			[]nostrtest.Option{p("alice")},
+			&channel.Open{Others: []nostr.PubKey{nostrtest.PubKey("alice")}}, "",
+		},
 		{
 			"duplicates and author", 41010,
 			[]nostrtest.Option{p("bob"), p("alice"), p("bob")},

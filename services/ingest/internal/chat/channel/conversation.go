@@ -37,7 +37,7 @@ func Opened(h string, created bool) policy.Verdict {
 // with a fixed set of participants and no owners or admins. Each set has at most one conversation,
 // so adding participants opens a different one and leaves the original unchanged.
 type Open struct {
-	// Others holds one to eight distinct users, excluding the author.
+	// Others holds one to eight distinct users, excluding the author, or else only the author.
 	Others []nostr.PubKey
 	// Base is the conversation whose participants are also included. It is set only for kind 41011.
 	Base string
@@ -73,6 +73,10 @@ func openHandler(
 func parseOpen(ve *policy.ValidatedEvent) (*Open, policy.Verdict) {
 	if _, ok := ve.Event.Channel(); ok {
 		return nil, policy.Invalid("the relay assigns a DM's ID; omit the h tag, or use kind 41011 to add participants")
+	}
+	actor := ve.Actor()
+	if first, _ := ve.Event.Tags.First("p"); first == actor.String() && ve.Event.Tags.Count("p") == 1 {
+		return &Open{Others: []nostr.PubKey{actor}}, policy.Verdict{}
 	}
 	others, v := parseParticipants(ve)
 	return &Open{Others: others}, v
@@ -130,7 +134,7 @@ func authorizeConversation(ch *Channel) policy.Verdict {
 // participants returns the distinct participants of the requested conversation, including the
 // author.
 func (o *Open) participants(ctx context.Context, tx *txn.Tx) ([]nostr.PubKey, policy.Verdict, error) {
-	if slices.Contains(o.Others, tx.Actor) { // a workflow is messaging its own owner
+	if slices.Contains(o.Others, tx.Actor) { // notes to oneself, or a workflow that messages its owner
 		return o.Others, policy.Verdict{}, nil
 	}
 	if o.Base == "" {
