@@ -39,7 +39,7 @@ export default defineConfig({
     // WebKit remembers a failed preload even across reloads (bug 270357), and Vite never retries a stylesheet.
     modulePreload: false,
     cssCodeSplit: false,
-    chunkSizeWarningLimit: 880, // about 290 KB gzipped; a test limits the first screen to 300 KB
+    chunkSizeWarningLimit: 900, // about 300 KB gzipped, to which a test limits the first screen
     rolldownOptions: { checks: { moduleLevelDirective: false, pluginTimings: false } }, // "use client" is for servers
     license: { fileName: "assets/licenses.txt" },
   },

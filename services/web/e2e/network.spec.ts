@@ -1,6 +1,7 @@
-import { expect, type Page } from "@playwright/test";
+import { expect, type Page, type Route } from "@playwright/test";
 import type { Client } from "../demo/client";
 import { type Event, Kind, tagValues } from "../src/relay/events";
+import { check } from "./check";
 import { button, link, message, openAs, say, test } from "./fixtures";
 
 const general = { h: "general" };
@@ -50,6 +51,86 @@ test("the user can send a message whose names cannot be looked up", async ({ own
   await say(page, "meet @ noon");
   await button(message(page, "noon"), "Send without them").click();
   await expect.poll(() => stored(owner)).toEqual([["meet @ noon"]]);
+});
+
+test("an unsent message can be discarded, and a refusal is shown on every screen", async ({
+  owner,
+  newPage,
+}) => {
+  const sam = await owner.addMember("Sam");
+  await owner.publish(Kind.CreateChannel, { h: "deal", name: "deal", private: [] });
+  await owner.publish(Kind.PutUser, { h: "deal", p: sam.pubkey });
+  const page = await open(await newPage({ permissions: ["clipboard-read", "clipboard-write"] }), sam);
+  await link(page, "deal").click();
+  await expect(page.getByText("added you")).toBeVisible();
+  await page.context().setOffline(true);
+  await say(page, "wrong channel");
+  await say(page, "our last offer");
+  await button(message(page, "wrong channel"), "Discard").click();
+  await expect(link(page, "Inbox 1 unsent")).toBeVisible();
+  await owner.publish(Kind.RemoveUser, { h: "deal", p: sam.pubkey });
+  await page.context().setOffline(false);
+  await check(page, "unsent-notice", "1 message has not been sent");
+  await link(page, "Show").click();
+  await check(page, "unsent", "To a channel that is not available");
+  await expect(page.getByText("You are all caught up")).toBeHidden();
+  await button(page, "Copy text").click();
+  expect(await page.evaluate(() => navigator.clipboard.readText())).toBe("our last offer");
+
+  await owner.publish(Kind.Ban, { p: sam.pubkey });
+  await check(page, "unsent-without-access", "You don't have access");
+  await button(message(page, "our last offer"), "Discard").click();
+  await expect(message(page, "our last offer")).toBeHidden();
+});
+
+test("a message follows its upload on any screen, and a failed upload can be retried", async ({
+  owner,
+  newPage,
+}) => {
+  const page = await open(await newPage(), owner);
+  const held: Route[] = [];
+  await page.route(/\/media\?/, (route) => void held.push(route));
+  const sendFile = async (name: string) => {
+    await page.locator("input[type=file]").setInputFiles({ name, mimeType: "", buffer: Buffer.of(0, 1, 2) });
+    await say(page, `see ${name}`);
+    await expect.poll(() => held).toHaveLength(1);
+  };
+  await sendFile("rom.bin");
+  await link(page, "Inbox").click();
+  await check(page, "unsent-upload", "when its files are uploaded");
+  await held.pop()?.abort();
+  await button(page, "Retry").click();
+  await expect.poll(() => held).toHaveLength(1);
+  await held.pop()?.continue();
+  await expect.poll(() => stored(owner)).toEqual([[expect.stringMatching(/^see rom.bin\nhttp/)]]);
+  await expect(page.getByText("GPS")).toBeHidden();
+
+  await link(page, "general").click();
+  await sendFile("lost.bin");
+  page.once("dialog", (dialog) => dialog.accept());
+  await page.reload();
+  await check(page, "upload-interrupted", "lost.bin was interrupted");
+  await button(page, "Send without the upload").click();
+  await expect.poll(() => stored(owner)).toContainEqual(["see lost.bin"]);
+});
+
+test("tabs with an outdated entry neither date a message anew nor send it again", async ({
+  owner,
+  newPage,
+}) => {
+  const page = await open(await newPage(), owner);
+  const other = await open(await page.context().newPage(), owner);
+  await page.context().setOffline(true);
+  for (const text of ["one", "two", "three"]) await say(page, text);
+  const unsent = () =>
+    page.evaluate(() => Object.entries(localStorage).filter(([key]) => key.startsWith("unsent:")));
+  const outdated = await unsent();
+  await page.context().setOffline(false);
+  await expect.poll(unsent).toEqual([]);
+  await page.evaluate((entries) => Object.assign(localStorage, Object.fromEntries(entries)), outdated);
+  await other.reload();
+  await expect.poll(unsent).toEqual([]);
+  expect(await stored(owner)).toEqual([["one"], ["two"], ["three"]]);
 });
 
 for (const signal of ["online", "visibilitychange"]) {

@@ -106,6 +106,7 @@ const demo = spawn(process.execPath, ["--import", "tsx", "demo/main.ts", ...proc
 const exited = once(demo, "exit");
 try {
   const page = await browser.newPage({
+    permissions: ["notifications"], // so that the app does not offer them
     viewport: standard,
     deviceScaleFactor: 1.5,
     locale: "en-US",

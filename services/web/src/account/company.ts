@@ -1,6 +1,7 @@
 import { base64 } from "@scure/base";
 import { finalizeEvent, generateSecretKey } from "nostr-tools/pure";
 import { bytesToHex, hexToBytes } from "nostr-tools/utils";
+import { eraseClaims } from "../relay/claims";
 import { Kind, now, parseObject } from "../relay/events";
 import { api, query, relayUrl, useApi } from "../relay/http";
 import { upload } from "../relay/media";
@@ -62,7 +63,11 @@ async function finish(answer: URLSearchParams, { state, secret }: Partial<Pendin
     signer: signerOf(secret),
   });
   const { credentials } = useSession.getState();
-  if (pubkey !== me()) localStorage.clear(); // drafts and unsent messages belong to the previous key
+  if (pubkey !== me()) {
+    // Drafts and unsent messages belong to the previous key.
+    localStorage.clear();
+    void eraseClaims();
+  }
   useSession.setState({
     pubkey,
     credentials: escrowed ? { type: "session", secret: session } : credentials,

@@ -4,7 +4,7 @@ import { Download, FileDiff, FileText, Film, Music, Play } from "lucide-react";
 import { type PropsWithChildren, type ReactNode, useEffect, useState } from "react";
 import { thumbnailOf, useBlob, useImage } from "../relay/blobs";
 import { isTransient } from "../relay/http";
-import { type Attachment, isPlayable, isRasterImage, nameOf, saveFile } from "../relay/media";
+import { type Attachment, isPlayable, isRasterImage, nameOf, openPdf, saveFile } from "../relay/media";
 import { IconButton, showError } from "../ui/actions";
 import { Boundary } from "../ui/Boundary";
 import { formatBytes } from "../ui/format";
@@ -25,23 +25,6 @@ const originalBox = { width: 720, height: 450 };
 const isOwnPreview = ({ m, size }: Attachment) =>
   Number(size) <=
   (m === "image/png" && matchMedia("(min-width: 48em)").matches ? maxScreenshotBytes : maxOriginalBytes);
-
-/** Removes the links to attachments at the ends of lines, which NIP-92 requires in the text. */
-export function withoutAttachmentLinks(text: string, files: Attachment[]): string {
-  if (files.length === 0) return text;
-  const urls = new Set(files.map(({ url }) => url));
-  const strip = (line: string) => {
-    if (urls.has(line.replace(/^!?\[[^\]]*\]\((.*)\)$/, "$1"))) return [];
-    const words = line.split(" ");
-    const kept = words.slice(0, words.findLastIndex((word) => !urls.has(word)) + 1);
-    return kept.length > 0 ? [kept.join(" ")] : [];
-  };
-  return text.split("\n").flatMap(strip).join("\n");
-}
-
-/** Appends the links that withoutAttachmentLinks removes. */
-export const withAttachmentLinks = (text: string, files: Attachment[]) =>
-  [text, ...files.map(({ url }) => url)].join("\n").trim();
 
 /** Returns the size of a preview. Reserving it keeps the list from jumping when the image arrives. */
 function previewSize(file: Attachment, isAlone: boolean) {
@@ -114,8 +97,31 @@ export function AttachmentView({ file, siblings }: { file: Attachment; siblings:
     );
   }
   if (isPlayable(file.m) && Number(file.size) <= maxPlayableBytes) return <Player file={file} />;
+  if (file.m === "application/pdf" && navigator.pdfViewerEnabled) return <PdfCard file={file} />;
   return <DownloadCard file={file} />;
 }
+
+function PdfCard({ file }: { file: Attachment }) {
+  return (
+    <Group gap={6} maw="100%" wrap="nowrap">
+      <FileCard
+        file={file}
+        icon={<FileText />}
+        label={`View ${nameOf(file)}`}
+        onClick={() => openPdf(file).catch(showError)}
+      />
+      <DownloadButton file={file} />
+    </Group>
+  );
+}
+
+const DownloadButton = ({ file }: { file: Attachment }) => (
+  <IconButton
+    icon={Download}
+    label={`Download ${nameOf(file)}`}
+    onClick={() => saveFile(file).catch(showError)}
+  />
+);
 
 function DownloadCard({ file }: { file: Attachment }) {
   return (
@@ -190,11 +196,7 @@ function Player({ file }: { file: Attachment }) {
         playsInline
         onError={giveUp}
       />
-      <IconButton
-        icon={Download}
-        label={`Download ${name}`}
-        onClick={() => saveFile(file).catch(showError)}
-      />
+      <DownloadButton file={file} />
     </Group>
   );
 }

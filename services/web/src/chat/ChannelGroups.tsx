@@ -3,15 +3,13 @@ import useSWR from "swr";
 import { api, useApi } from "../relay/http";
 import type { Channel } from "../state/channels";
 import { loadGroups } from "../state/groups";
-import { ActionButton, Form, openDialog } from "../ui/actions";
+import { ActionButton, Form } from "../ui/actions";
 import { plural } from "../ui/format";
 import { Async } from "../ui/states";
 
 /** Opens the dialog in which a channel's admins link and unlink groups. */
-export const openChannelGroups = (channel: Channel) =>
-  openDialog("Linked groups", <ChannelGroups channel={channel} />);
-
-function ChannelGroups({ channel }: { channel: Channel }) {
+/** The content of the dialog that a channel's menu opens. */
+export default function ChannelGroups({ channel }: { channel: Channel }) {
   const linked = useApi("GET /api/groups", { query: { channel: channel.id } });
   const all = useSWR(["GET /api/groups"], loadGroups).data;
   const change = (method: "PUT" | "DELETE", handle: string) =>

@@ -8,8 +8,10 @@ import {
   DoorOpen,
   EllipsisVertical,
   NotebookText,
+  Paperclip,
   Pencil,
   Pin,
+  Search,
   Star,
   StarOff,
   Trash2,
@@ -24,18 +26,21 @@ import { type Channel, useChannelRole } from "../state/channels";
 import { hasOtherOwner, useMembers } from "../state/members";
 import { setLevel, useMuted } from "../state/mute";
 import { isManager, useIsGuest } from "../state/people";
-import { IconButton, showError } from "../ui/actions";
-import { openChannelGroups } from "./ChannelGroups";
+import { IconButton, openDialog, showError } from "../ui/actions";
+import { lazy } from "../ui/lazy";
 import { openChannelMembers } from "./ChannelMembers";
 import {
   confirmArchive,
   confirmDeleteChannel,
   confirmLeave,
   openEditChannel,
+  searchIn,
   setArchived,
 } from "./channelDialogs";
 import { openPins } from "./PinnedList";
-import { openWebhooks } from "./Webhooks";
+
+const ChannelGroups = lazy(() => import("./ChannelGroups"));
+const Webhooks = lazy(() => import("./Webhooks"));
 
 /** Everything that the user may do with a channel. On phones, it replaces the header's other buttons. */
 export function ChannelMenu({ channel }: { channel: Channel }) {
@@ -80,6 +85,12 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
         <Menu.Item leftSection={<Users />} onClick={() => openChannelMembers(channel.id)}>
           Members
         </Menu.Item>
+        <Menu.Item leftSection={<Search />} onClick={() => searchIn(channel)}>
+          Search here
+        </Menu.Item>
+        <Menu.Item leftSection={<Paperclip />} onClick={() => searchIn(channel, "has:file ")}>
+          Files
+        </Menu.Item>
         <Menu.Item leftSection={<Pin />} onClick={() => openPins(channel.id)}>
           Pinned messages
         </Menu.Item>
@@ -92,12 +103,18 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
           </Menu.Item>
         )}
         {channel.type !== "direct" && manages && !isGuest && (
-          <Menu.Item leftSection={<UsersRound />} onClick={() => openChannelGroups(channel)}>
+          <Menu.Item
+            leftSection={<UsersRound />}
+            onClick={() => openDialog("Linked groups", <ChannelGroups channel={channel} />)}
+          >
             Linked groups
           </Menu.Item>
         )}
         {channel.type !== "direct" && seesWebhooks && (
-          <Menu.Item leftSection={<Webhook />} onClick={() => openWebhooks(channel)}>
+          <Menu.Item
+            leftSection={<Webhook />}
+            onClick={() => openDialog("Incoming webhooks", <Webhooks channel={channel} />)}
+          >
             Incoming webhooks
           </Menu.Item>
         )}

@@ -1,17 +1,17 @@
-import { ActionIcon, Checkbox, Text, TextInput } from "@mantine/core";
+import { ActionIcon, Button, Checkbox, Group, Text, TextInput } from "@mantine/core";
 import { SendHorizontal } from "lucide-react";
-import { type KeyboardEvent, useEffect, useRef, useState } from "react";
+import { type KeyboardEvent, useRef, useState } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { Kind, threadRoot } from "../relay/events";
-import { imetaTag } from "../relay/media";
+import { withAttachmentLinks } from "../relay/media";
 import { isOnline, publish } from "../relay/socket";
 import { type Channel, channelPath, ensureJoined } from "../state/channels";
 import { typingTimeoutMs, useFeed } from "../state/messages";
 import { sendMessage } from "../state/outbox";
 import { useProfiles } from "../state/people";
 import { showError } from "../ui/actions";
-import { withAttachmentLinks } from "./Attachment";
 import { useChannelLabel } from "./ChannelLabel";
+import { commandIn } from "./completion";
 import { maxTitleLength, withTitle } from "./ForumPost";
 import { editLastMessage } from "./MessageEditor";
 import { chatSyntaxTag } from "./RichText";
@@ -37,48 +37,40 @@ export function Composer({ channel, thread }: ComposerProps) {
   const draftId = thread ?? channel.id;
   const [draft, update] = useDraft(draftId);
   const mentions = useMentions(channel, draft, "chat");
-  // A ref, because a failure must take effect before the render in which its upload is gone.
-  const sendAfterUploads = useRef(false);
-  const [waiting, setWaiting] = useState(false);
-  const wait = (value: boolean) => {
-    sendAfterUploads.current = value;
-    setWaiting(value);
-  };
-  const uploads = useUploads({ input, draftId, draft, update, onIncomplete: () => wait(false) });
+  const uploads = useUploads({ input, draftId, draft, update });
+  const [questioned, setQuestioned] = useState<string>(); // the text that looked like a command
   const channelLabel = useChannelLabel(channel.id);
   const kind = kindFor({ channel, thread });
   const isPost = kind === Kind.ForumPost;
   const label = isPost ? `Start a discussion in ${channelLabel}` : `Message ${channelLabel}`;
   const [broadcast, setBroadcast] = useState(false);
   const threadTags = thread ? [["e", thread, "", "reply"]] : [];
-  const content = withAttachmentLinks(withTitle(draft.title, draft.text), draft.files);
+  const text = withTitle(draft.title, draft.text);
+  const content = withAttachmentLinks(text, draft.files);
   const canSend = content !== "" || uploads.busy;
 
   const send = () => {
-    wait(uploads.busy);
-    if (!canSend || uploads.busy) return;
+    if (!canSend) return;
     if (isPost && !draft.title.trim()) return showError("Give your post a title.");
     if (content.length > maxTextLength) return showError("This message is too long. Attach it as a file.");
-    const tags = [
-      ...threadTags,
-      ...(broadcast ? [["broadcast", "1"]] : []),
-      ...draft.files.map(imetaTag),
-      chatSyntaxTag,
-    ];
+    const tags = [...threadTags, ...(broadcast ? [["broadcast", "1"]] : []), chatSyntaxTag];
     ensureJoined(channel).catch(console.warn); // most open channels also accept non-members' messages
     try {
-      sendMessage({ channel: channel.id, kind, content, tags }, mentions.finish());
+      sendMessage({ channel: channel.id, kind, text, tags, files: draft.files, draftId }, mentions.finish());
     } catch (error) {
       return showError(error); // the draft stays
     }
     update(() => emptyDraft);
     setBroadcast(false);
+    setQuestioned(undefined);
     typingSentAt.current = 0;
   };
 
-  useEffect(() => {
-    if (sendAfterUploads.current && !uploads.busy) send();
-  });
+  const submit = () => (commandIn(text) ? setQuestioned(text) : send());
+  const sendAnyway = () => {
+    send();
+    input.current?.focus();
+  };
 
   const announceTyping = () => {
     if (!isOnline() || Math.abs(Date.now() - typingSentAt.current) < typingTimeoutMs / 2) return;
@@ -130,7 +122,7 @@ export function Composer({ channel, thread }: ComposerProps) {
         syntax="chat"
         multiline={isPost}
         autoFocus={hasKeyboard() && !isPost}
-        onSubmit={send}
+        onSubmit={submit}
         onInput={announceTyping}
         onKeyDown={handleKey}
         onPaste={uploads.handlePaste}
@@ -147,10 +139,15 @@ export function Composer({ channel, thread }: ComposerProps) {
                 onChange={({ target }) => setBroadcast(target.checked)}
               />
             )}
-            {waiting && (
-              <Text size="xs" c="dimmed" px={4} role="status">
-                This message will be sent when its files are uploaded. Keep the channel open.
-              </Text>
+            {questioned === text && (
+              <Group gap="4px 10px" p={4} role="alert">
+                <Text size="xs" data-tone="warn">
+                  {`Apiary has no commands such as ${commandIn(text)}. Send this to everyone here?`}
+                </Text>
+                <Button size="compact-xs" variant="default" onClick={sendAnyway}>
+                  Send as a message
+                </Button>
+              </Group>
             )}
           </>
         }
@@ -161,7 +158,7 @@ export function Composer({ channel, thread }: ComposerProps) {
             color="yellow"
             aria-label={isPost ? "Post" : "Send"}
             disabled={!canSend}
-            onClick={send}
+            onClick={submit}
           >
             <SendHorizontal />
           </ActionIcon>

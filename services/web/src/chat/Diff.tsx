@@ -5,6 +5,9 @@ import { Markdown } from "../ui/Markdown";
 import { codeBlock } from "../ui/markup";
 import { Status } from "../ui/states";
 
+/** The rest of a longer description, path or branch is not shown. */
+const maxLabelLength = 1000;
+
 /** Counts the changed lines of a unified diff. A pair of --- and +++ lines names a file. */
 function countChanges(patch: string) {
   const lines = patch.replace(/^--- .*\n\+\+\+ .*$/gm, "").split("\n");
@@ -13,7 +16,11 @@ function countChanges(patch: string) {
 }
 
 /** A diff message (kind 40008). patch is its current content. */
-export function Diff({ event, patch }: { event: Event; patch: string }) {
+export function Diff({ event: whole, patch }: { event: Event; patch: string }) {
+  const event = {
+    ...whole,
+    tags: whole.tags.map((tag) => tag.map((value) => value.slice(0, maxLabelLength))),
+  };
   const { added, removed } = countChanges(patch);
   const repository = tagValue(event, "repo");
   const [, source, target] = tagsNamed(event, "branch")[0] ?? [];

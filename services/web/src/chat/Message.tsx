@@ -1,5 +1,5 @@
 import "./message.css";
-import { Button, Group, Text, UnstyledButton } from "@mantine/core";
+import { Group, Text, UnstyledButton } from "@mantine/core";
 import { GitBranch, GitMerge, Hand, Info } from "lucide-react";
 import { npubEncode } from "nostr-tools/nip19";
 import { memo, useState } from "react";
@@ -16,23 +16,27 @@ import {
   threadSummaryKind,
   webhookName,
 } from "../relay/events";
-import { attachmentsOf } from "../relay/media";
+import { currentVersion } from "../relay/media";
 import { me } from "../relay/session";
 import { PushNotice } from "../repositories/PushNotice";
 import { useOwner } from "../state/agents";
 import { type Channel, channelPath } from "../state/channels";
 import { namesMyGroup, useGroups } from "../state/groups";
 import { useAnnotations } from "../state/messages";
-import { type Delivery, useDelivery } from "../state/outbox";
+import { useUnsent } from "../state/outbox";
 import { usePeople, useProfile } from "../state/people";
+import { quotedId, withoutQuoteLink } from "../state/quotes";
 import { useTurns } from "../state/turns";
+import { Boundary } from "../ui/Boundary";
 import { StatusMark } from "../ui/emoji";
-import { describeError, formatDateTime, formatRecent, formatTime, plural } from "../ui/format";
+import { formatDateTime, formatRecent, formatTime, plural } from "../ui/format";
+import { lazy } from "../ui/lazy";
 import { AssistantBadge, Avatar, Name, OriginBadges, PersonBadge } from "../ui/people";
 import { candidatesIn } from "../ui/references";
 import { Status } from "../ui/states";
 import { ApprovalCard } from "./Approval";
-import { AttachmentView, withoutAttachmentLinks } from "./Attachment";
+import { AttachmentView } from "./Attachment";
+import { Delivery } from "./Delivery";
 import { Diff } from "./Diff";
 import { splitTitle, Votes } from "./ForumPost";
 import { MessageToolbar, openMessageSheet } from "./MessageActions";
@@ -42,6 +46,8 @@ import { RichText, syntaxOf, taggedPeople, useTagged } from "./RichText";
 import { isHeaderless, isPushNotice, speakerOf } from "./rows";
 import { useLongPress } from "./useLongPress";
 import { groups } from "./useMentions";
+
+const Quote = lazy(() => import("./Quote"));
 
 interface MessageProps {
   event: Event;
@@ -86,7 +92,7 @@ function useHasThreadLink(channel: Channel, id: string): boolean {
 
 export const Message = memo(function Message({ event, channel, inThread, follows }: MessageProps) {
   const annotations = useAnnotations(channel.id, event.id);
-  const unsent = useDelivery(event.id);
+  const unsent = useUnsent(event.id);
   const fromRelay = usePeople(({ relayKey }) => relayKey === authorOf(event));
   const edit = annotations.findLast(({ kind }) => kind === Kind.MessageEdit);
   const reactions = annotations.filter(({ kind }) => kind === Kind.Reaction);
@@ -143,7 +149,7 @@ export const Message = memo(function Message({ event, channel, inThread, follows
           replies
         )}
         {!inThread && channel.type !== "direct" && <AgentWork channel={channel.id} thread={event.id} brief />}
-        {unsent && <DeliveryState {...unsent} />}
+        {unsent && <Delivery entry={unsent} brief />}
       </div>
       {hasActions && (
         <MessageToolbar message={event} reactions={reactions} channel={channel} inThread={inThread} />
@@ -207,8 +213,9 @@ interface BodyProps {
 export function MessageBody({ event, edit, linked }: BodyProps) {
   const references = useTagged(event, edit);
   if (isPushNotice(event)) return <PushNotice event={event} />;
-  const files = attachmentsOf(edit && tagValue(edit, "imeta") ? edit : event);
-  const content = withoutAttachmentLinks((edit ?? event).content, files);
+  const { files, text: source } = currentVersion(event, edit);
+  const quoted = quotedId(event);
+  const content = withoutQuoteLink(source, event);
   const { title, text } = event.kind === Kind.ForumPost ? splitTitle(content) : { title: "", text: content };
   return (
     <>
@@ -217,10 +224,15 @@ export function MessageBody({ event, edit, linked }: BodyProps) {
           {linked ? <Link to={channelPath(tagValue(event, "h"), event.id)}>{title}</Link> : title}
         </h2>
       )}
+      {quoted && (
+        <Boundary fallback={null}>
+          <Quote id={quoted} from={tagValue(event, "h")} />
+        </Boundary>
+      )}
       {event.kind === Kind.MessageDiff ? (
         <Diff event={event} patch={text} />
       ) : (
-        <RichText text={text} references={references} syntax={syntaxOf(event)} />
+        <RichText text={text} references={references} syntax={syntaxOf(event)} fold />
       )}
       {edit && (
         <span className="edited" title={formatDateTime(edit.created_at)}>
@@ -260,23 +272,5 @@ function ThreadLink({ root, annotations }: { root: Event; annotations: Event[] }
         </Text>
       )}
     </Link>
-  );
-}
-
-function DeliveryState({ error, held, stalled, retry, skipLookup, discard }: Delivery) {
-  if (held && !error) return <span className="sending">Waiting for the unsent message above…</span>;
-  if (!error && !stalled) return <span className="sending">Sending…</span>;
-  return (
-    <Group gap="xs" mt={4} role="alert">
-      <Text size="xs" data-tone={error ? "bad" : "warn"}>
-        {error ? `Not sent. ${describeError(error)}` : "Waiting to look up the names in this message…"}
-      </Text>
-      <Button size="compact-xs" variant="default" onClick={error ? retry : skipLookup}>
-        {error ? "Retry" : "Send without them"}
-      </Button>
-      <Button size="compact-xs" variant="default" onClick={discard}>
-        Discard
-      </Button>
-    </Group>
   );
 }

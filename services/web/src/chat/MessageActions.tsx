@@ -19,7 +19,7 @@ import { useState } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { type Event, Kind, tagValue, threadRoot } from "../relay/events";
 import { relayUrl } from "../relay/http";
-import { attachmentsOf } from "../relay/media";
+import { currentVersion } from "../relay/media";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { openReminder, saveForLater } from "../saved";
@@ -29,11 +29,10 @@ import { feedOf, useAnnotations } from "../state/messages";
 import { draftFor } from "../state/saved";
 import { scopeOf } from "../state/timeline";
 import { markUnread } from "../state/unread";
-import { CopyField, IconButton, openDialog, openForm, showSuccess } from "../ui/actions";
+import { IconButton, openDialog, openForm, showSuccess } from "../ui/actions";
 import { Boundary } from "../ui/Boundary";
 import { humanize } from "../ui/format";
 import { Name } from "../ui/people";
-import { withoutAttachmentLinks } from "./Attachment";
 import { EmojiButton } from "./EmojiButton";
 import { EmojiPicker } from "./EmojiPicker";
 import { editKey, isEditable, startEditing } from "./MessageEditor";
@@ -89,12 +88,25 @@ function openReport(message: Event) {
   });
 }
 
-async function copy(what: string, value: string) {
+/** Copies a value, or shows it for copying by hand. what names it, as in "Link". */
+export async function copy(what: string, value: string) {
   try {
     await navigator.clipboard.writeText(value);
     showSuccess(`${what} copied.`);
   } catch {
-    openDialog("Copy", <CopyField label={what} value={value} />); // plain HTTP has no clipboard
+    // Plain HTTP has no clipboard.
+    openDialog(
+      "Copy",
+      <Textarea
+        readOnly
+        autosize
+        maxRows={10}
+        label={what}
+        value={value}
+        onFocus={({ target }) => target.select()}
+        data-autofocus
+      />,
+    );
   }
 }
 
@@ -206,7 +218,8 @@ function Sheet(props: ActionsProps) {
   const [level, setLevel] = useState<"first" | "more" | "emoji">("first");
   const { frequent, personal, weighty } = useActions(props);
   const annotations = useAnnotations(channel.id, message.id);
-  const { content } = annotations.findLast(({ kind }) => kind === Kind.MessageEdit) ?? message;
+  const edit = annotations.findLast(({ kind }) => kind === Kind.MessageEdit);
+  const { content } = edit ?? message;
   const reactions = annotations.filter(({ kind }) => kind === Kind.Reaction);
   const finish = (action: () => unknown) => {
     modals.close(sheetId);
@@ -226,8 +239,7 @@ function Sheet(props: ActionsProps) {
   return (
     <>
       <Text c="dimmed" mb="xs" dir="auto" truncate>
-        <Name pubkey={message.pubkey} />:{" "}
-        {withoutAttachmentLinks(content, attachmentsOf(message)).slice(0, 200)}
+        <Name pubkey={message.pubkey} />: {currentVersion(message, edit).text.slice(0, 200)}
       </Text>
       {level === "first" ? (
         <>

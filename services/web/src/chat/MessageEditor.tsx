@@ -1,21 +1,22 @@
-import { Button } from "@mantine/core";
+import { Button, Text } from "@mantine/core";
 import { type KeyboardEvent, useEffect, useRef, useState } from "react";
 import { create } from "zustand";
 import { type Event, Kind, now, tagsNamed } from "../relay/events";
-import { attachmentsOf } from "../relay/media";
+import { attachmentTags, currentVersion, withAttachmentLinks } from "../relay/media";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import type { Channel } from "../state/channels";
 import { emojiIn, emojiTag, loadEmojiTags } from "../state/customEmoji";
+import { endTransfer, transfersOf } from "../state/uploads";
 import { showError } from "../ui/actions";
 import { findReferences } from "../ui/markup";
 import { postponeReloadWhile } from "../ui/reload";
-import { withAttachmentLinks, withoutAttachmentLinks } from "./Attachment";
 import { syntaxOf, taggedPeople, useTagged } from "./RichText";
 import { maxTextLength, TextEditor } from "./TextEditor";
 import { type Draft, emptyDraft, type UpdateDraft } from "./useDraft";
 import { loadMentionTags, useMentions } from "./useMentions";
 import { focusComposer } from "./useRowFocus";
+import { useUploads } from "./useUploads";
 
 /** The changes to each message that is being edited. They outlast a row that scrolls out of view. */
 const useEdits = create<Record<string, Partial<Draft> | undefined>>(() => ({}));
@@ -51,21 +52,22 @@ interface EditorProps {
   channel: Channel;
 }
 
-/** Replaces the text of a message while its author edits it. The attachments stay as they are. */
+/** Replaces the text and the attachments of a message while its author edits them. */
 export function MessageEditor({ id, message, edit, channel }: EditorProps) {
   const input = useRef<HTMLTextAreaElement>(null);
   const [busy, setBusy] = useState(false);
   const current = edit ?? message;
-  const files = attachmentsOf(message);
-  const text = withoutAttachmentLinks(current.content, files);
+  const { text, files } = currentVersion(message, edit);
   const syntax = syntaxOf(message);
   const named = useTagged(message, edit).filter(({ image }) => !image);
-  const initial = { ...emptyDraft, text, picked: findReferences(text, named, syntax) };
+  const initial = { ...emptyDraft, text, files, picked: findReferences(text, named, syntax) };
   const draft = { ...initial, ...useEdits((edits) => edits[id]) };
   const update: UpdateDraft = (change) =>
     useEdits.setState((edits) => ({ [id]: { ...edits[id], ...change({ ...initial, ...edits[id] }) } }));
   const mentions = useMentions(channel, draft, syntax);
-  const content = withAttachmentLinks(draft.text, files);
+  const uploads = useUploads({ input, draftId: id, draft, update });
+  const content = withAttachmentLinks(draft.text, draft.files);
+  const removesFile = files.some((file) => !draft.files.some(({ x }) => x === file.x));
 
   useEffect(() => {
     if (focusKey !== id || !input.current) return;
@@ -77,12 +79,14 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
 
   const close = () => {
     focusComposer(input.current);
+    transfersOf(id).forEach(endTransfer);
     useEdits.setState({ [id]: undefined });
   };
 
   const save = async () => {
+    if (uploads.busy) return showError("Save again when the files are uploaded.");
     if (busy || !content) return;
-    if (draft.text === text) return close();
+    if (content === withAttachmentLinks(text, files)) return close();
     if (content.length > maxTextLength) return showError("This message is too long.");
     const isNew = ([name, value]: string[]) =>
       !message.tags.some((tag) => tag[0] === name && tag[1] === value);
@@ -107,7 +111,7 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
         ...kept.map(emojiTag),
         ...emoji.filter(([, name]) => !kept.some((old) => old.name === name)),
         ...tagsNamed(message, "syntax"),
-        ...tagsNamed(message, "imeta"),
+        ...attachmentTags(message, draft.files),
       ];
       await publish(Kind.MessageEdit, tags, content, Math.max(now(), current.created_at + 1));
       close();
@@ -129,6 +133,18 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
       multiline={message.kind === Kind.ForumPost}
       onSubmit={save}
       onKeyDown={({ key }: KeyboardEvent) => key === "Escape" && close()}
+      onPaste={uploads.handlePaste}
+      header={
+        <>
+          {uploads.list}
+          {removesFile && (
+            <Text size="xs" c="dimmed" p={4}>
+              A removed file stays in the message's history. To withdraw the file, delete the message.
+            </Text>
+          )}
+        </>
+      }
+      tools={uploads.button}
       actions={
         <>
           <Button size="compact-sm" variant="default" onClick={close}>

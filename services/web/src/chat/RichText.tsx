@@ -74,11 +74,13 @@ interface RichTextProps {
   text: string;
   references?: Reference[];
   syntax?: Syntax;
+  /** As in Markdown. */
+  fold?: boolean;
   onRender?(container: HTMLElement): void;
 }
 
 /** Markdown with emoji codes, NIP-27 profile links, the user's channels and further references. */
-export function RichText({ text, references = [], syntax, onRender }: RichTextProps) {
+export function RichText({ text, references = [], syntax, fold, onRender }: RichTextProps) {
   const links = distinct(text, /nostr:(?:npub|nprofile)1[a-z0-9]+/g).filter((link) => isHex32(keyOf(link)));
   const linked = useProfiles(links.map(keyOf));
   const codes = codesIn(text).filter((code) => !references.some(({ source }) => source === code));
@@ -102,6 +104,7 @@ export function RichText({ text, references = [], syntax, onRender }: RichTextPr
       text={text}
       references={[...references, ...implied.sort(longestFirst)]}
       syntax={syntax}
+      fold={fold}
       onPerson={openProfile}
       onRender={onRender}
     />

@@ -1,4 +1,4 @@
-import { Button, Code, Group, Text, TextInput } from "@mantine/core";
+import { Button, Code, Group, SegmentedControl, Text, TextInput } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { NotebookText, Paperclip, SearchIcon, SearchX } from "lucide-react";
 import { useEffect, useState } from "react";
@@ -7,30 +7,50 @@ import { Link, useLocation } from "wouter";
 import { navigate } from "wouter/use-hash-location";
 import { Kind, messageKinds, tagValue } from "../relay/events";
 import { api } from "../relay/http";
-import { attachmentsOf, nameOf } from "../relay/media";
+import { currentVersion, nameOf } from "../relay/media";
 import type { SearchHit, SearchPage, SearchRequest } from "../relay/schema";
-import { contextPath } from "../state/links";
+import { useChannels, visibleChannels } from "../state/channels";
+import { contextPath, searchPath } from "../state/links";
+import { useReader } from "../state/lists";
+import { everybody, profileOf, useProfiles } from "../state/people";
 import { formatDateTime, formatRecent } from "../ui/format";
 import { Page } from "../ui/layout";
 import { Author } from "../ui/people";
 import { Async, Empty } from "../ui/states";
 import { ChannelLabel } from "./ChannelLabel";
-import { linesOf, type Snippet, textOf } from "./snippet";
+import { isNameOf, readOperators } from "./operators";
+import { linesOf, type Snippet, textOf, withoutLinks } from "./snippet";
 
-/** The query is part of the address, in a form that the router leaves alone. */
-const pathOf = (query: string) => (query ? `/search/${new URLSearchParams({ q: query })}` : "/search");
 const queryOf = (hash: string) => new URLSearchParams(hash.replace("#/search/", "")).get("q") ?? "";
+
+const orders = [
+  { value: "relevance", label: "Best match" },
+  { value: "recent", label: "Newest" },
+];
+
+const help = (
+  <>
+    Narrow it down with <Code>"a phrase"</Code>, <Code>from:me</Code>, <Code>from:"Maya Chen"</Code>,{" "}
+    <Code>in:general</Code>, <Code>in:@Maya</Code>, <Code>has:file</Code> or <Code>after:2026-01-31</Code>.
+  </>
+);
 
 export default function Search() {
   const [location] = useLocation();
   const [text, setText] = useState(queryOf(window.location.hash));
   const [query] = useDebouncedValue(text.trim(), 250);
-  useEffect(() => navigate(pathOf(query), { replace: true }), [query]);
+  const [sort, setSort] = useState("relevance");
+  useEffect(() => navigate(searchPath(query), { replace: true }), [query]);
   useEffect(() => {
     if (queryOf(window.location.hash) !== query) setText(queryOf(window.location.hash));
   }, [location]);
   return (
-    <Page title="Search">
+    <Page
+      title="Search"
+      actions={
+        <SegmentedControl size="xs" aria-label="Order" data={orders} value={sort} onChange={setSort} />
+      }
+    >
       <TextInput
         type="search"
         size="md"
@@ -42,21 +62,58 @@ export default function Search() {
         onChange={(event) => setText(event.target.value)}
       />
       {query ? (
-        <Results query={query} />
+        <Results text={query} sort={sort} />
       ) : (
         <Empty icon={SearchIcon} title="Search every channel you can read">
-          Narrow it down with <Code>"a phrase"</Code>, <Code>from:me</Code>, <Code>from:"Maya Chen"</Code>,{" "}
-          <Code>in:general</Code>, <Code>has:file</Code> or <Code>after:2026-01-31</Code>.
+          {help}
         </Empty>
       )}
     </Page>
   );
 }
 
-function Results({ query }: { query: string }) {
+function useOperators(text: string) {
+  const joined = useChannels().data ?? [];
+  const direct = /in[:：]/i.test(text) ? joined.filter(({ type }) => type === "direct") : [];
+  useProfiles(direct.flatMap(({ peers }) => peers));
+  const conversations = direct.map(({ id, peers }) => ({
+    id,
+    names: peers.map((key) => profileOf(key).name),
+  }));
+  const operators = readOperators(text, conversations);
+  return {
+    ...operators,
+    channels: operators.channels.filter((name) => !joined.some(({ id }) => id === name)),
+  };
+}
+
+/** The relay finds nothing for a name that it cannot resolve, so this says which name that was. */
+function NoResults({ channels, authors }: { channels: string[]; authors: string[] }) {
+  const { data: reason, isCurrent } = useReader(JSON.stringify([channels, authors]), async (read) => {
+    for (const text of channels) {
+      const { items } = await read(visibleChannels, text);
+      if (!items.some(({ id, name }) => id === text || name.toLowerCase() === text.toLowerCase()))
+        return `You can see no channel named ${text}.`;
+    }
+    for (const text of authors.filter((text) => !/^(me$|npub1|[0-9a-f]{64}$)|@/i.test(text))) {
+      const { items, next } = await read(everybody, text);
+      if (!next && !items.some(({ pubkey }) => isNameOf(profileOf(pubkey).name, text)))
+        return `Nobody here is named ${text}. Use a first name or a whole name.`;
+    }
+  });
+  return (
+    <Empty icon={SearchX} title="No results">
+      {(isCurrent && reason) || "Check the spelling, or try other words."}
+    </Empty>
+  );
+}
+
+function Results({ text, sort }: { text: string; sort: string }) {
+  const { query, problems, ...names } = useOperators(text);
   const result = useSWRInfinite(
     (_, previous: SearchPage | null): SearchRequest => ({
       query,
+      sort,
       prefix: true,
       kinds: [...messageKinds, Kind.Canvas],
       cursor: previous?.next_cursor,
@@ -66,13 +123,14 @@ function Results({ query }: { query: string }) {
   const hits = result.data?.flatMap((page) => page.hits) ?? [];
   const last = result.data?.at(-1);
   // A search that stopped at its budget has not shown that nothing matches.
-  const empty = !last?.next_cursor && (
-    <Empty icon={SearchX} title="No results">
-      Check the spelling, or try other words.
-    </Empty>
-  );
+  const empty = !last?.next_cursor && problems.length === 0 && <NoResults {...names} />;
   return (
     <>
+      {problems.length > 0 && (
+        <Text role="status" size="sm">
+          <span data-tone="warn">{problems.join(" ")}</span> {help}
+        </Text>
+      )}
       {result.data?.some((page) => page.reindexing) && (
         <Text role="status" size="sm" c="dimmed">
           The search index is being rebuilt, so some messages may be missing.
@@ -107,21 +165,18 @@ function Results({ query }: { query: string }) {
 /** Snippets are fragments of Markdown source, which cannot be parsed on their own. */
 const stripMarkers = (text: string) => text.replace(/```\w*|`|\*\*|~~|^#{1,6} /g, "");
 
-/** Removes the links to attachments, which are named by their hashes, and what a fragment has left of them. */
-const stripFiles = (text: string) =>
-  text.replace(
-    /(?:!?\[[^\]\n]{0,255})?\]\(\S{0,200}\/[0-9a-f]{64}\S{0,20}|\S{1,200}\/[0-9a-f]{64}\S{0,20}/g,
-    "",
-  );
-
 const highlight = (snippet: Snippet, clean = (text: string) => text) =>
   snippet.map(({ text, match }, i) => (match ? <mark key={i}>{text}</mark> : clean(text)));
 
-function Result({ event, snippet }: SearchHit) {
+function Result({ event, edit, snippet }: SearchHit) {
   const channel = tagValue(event, "h");
   const isCanvas = event.kind === Kind.Canvas;
-  const files = attachmentsOf(event);
-  const lines = linesOf(snippet);
+  const { files } = currentVersion(event, edit);
+  const links = [
+    ...files.map(({ url }) => url),
+    ...((edit ?? event).content.match(/nostr:(?:nevent|note)1\w+/g) ?? []),
+  ];
+  const lines = linesOf(withoutLinks(snippet, links));
   const body = lines
     .filter((line) => !files.some((file) => nameOf(file) === textOf(line)))
     .flatMap((line) => [...line, { text: " ", match: false }]);
@@ -141,9 +196,7 @@ function Result({ event, snippet }: SearchHit) {
           <ChannelLabel id={channel} /> · {formatRecent(event.created_at)}
         </Text>
       </Group>
-      <div dir="auto">
-        {highlight(body, (text) => stripMarkers(files.length > 0 ? stripFiles(text) : text))}
-      </div>
+      <div dir="auto">{highlight(body, stripMarkers)}</div>
       {files.map((file) => (
         <Group key={file.x} gap={6} mt={4} c="dimmed" wrap="nowrap">
           <Paperclip />

@@ -3,6 +3,7 @@ import { Text, Textarea, type TextareaProps } from "@mantine/core";
 import { ALargeSmall, Bold, Code, Eye, Italic, List, Smile, TextQuote } from "lucide-react";
 import {
   type ChangeEvent,
+  type ClipboardEvent,
   type KeyboardEvent,
   type MouseEvent,
   type ReactNode,
@@ -18,6 +19,7 @@ import { EmojiButton } from "./EmojiButton";
 import { emojiNamed, useEmoji } from "./emoji";
 import { formatCode, insertText, toggleMarker, togglePrefix } from "./formatting";
 import { Outsider } from "./Outsider";
+import { partsOf, withLinks } from "./paste";
 import { emojiReferences, RichText } from "./RichText";
 import type { Draft, UpdateDraft } from "./useDraft";
 import type { Mentions } from "./useMentions";
@@ -88,6 +90,7 @@ export function TextEditor(props: TextEditorProps) {
     multiline,
     onSubmit,
     onKeyDown,
+    onPaste,
     header,
     tools,
     actions,
@@ -118,6 +121,18 @@ export function TextEditor(props: TextEditorProps) {
   const handleChange = ({ target: { value, selectionStart } }: ChangeEvent<HTMLTextAreaElement>) => {
     update(({ picked }) => ({ text: value, picked: picked.filter(({ source }) => value.includes(source)) }));
     setCaret(selectionStart);
+  };
+
+  const handlePaste = (event: ClipboardEvent<HTMLTextAreaElement>) => {
+    onPaste?.(event);
+    const { clipboardData, currentTarget } = event;
+    const plain = clipboardData.getData("text/plain");
+    const isCode = endsInCode(currentTarget.value.slice(0, currentTarget.selectionStart));
+    if (event.defaultPrevented || isCode || plain.length > maxTextLength) return;
+    const text = withLinks(plain, partsOf(clipboardData.getData("text/html")));
+    if (text === plain) return;
+    event.preventDefault();
+    insertText(currentTarget, text);
   };
 
   /** Replaces an emoji code when its closing colon is typed. */
@@ -176,14 +191,16 @@ export function TextEditor(props: TextEditorProps) {
           if (handleKey(event)) event.preventDefault();
           else onKeyDown?.(event);
         }}
+        onPaste={handlePaste}
         {...textarea}
       />
       <div className="composer-warnings" aria-live="polite">
-        {mentions?.warnings.map((warning) => (
-          <Text key={warning} size="xs" data-tone="warn" px={4} pb={4}>
-            {warning}
-          </Text>
-        ))}
+        {!suggestions.list &&
+          mentions?.warnings.map((warning) => (
+            <Text key={warning} size="xs" data-tone="warn" px={4} pb={4}>
+              {warning}
+            </Text>
+          ))}
         {mentions?.outsiders.map((pubkey) => (
           <Outsider
             key={pubkey}

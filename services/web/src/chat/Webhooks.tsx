@@ -3,16 +3,14 @@ import { useState } from "react";
 import { api, useApi } from "../relay/http";
 import type { Webhook } from "../relay/schema";
 import type { Channel } from "../state/channels";
-import { ActionButton, CopyField, type Fields, Form, openDialog } from "../ui/actions";
+import { ActionButton, CopyField, type Fields, Form } from "../ui/actions";
 import { formatDateTime } from "../ui/format";
 import { Name } from "../ui/people";
 import { Async, Status } from "../ui/states";
 
 /** Opens the dialog in which a channel's admins list, create and revoke its incoming webhooks. */
-export const openWebhooks = (channel: Channel) =>
-  openDialog("Incoming webhooks", <Webhooks channel={channel} />);
-
-function Webhooks({ channel }: { channel: Channel }) {
+/** The content of the dialog that a channel's menu opens. */
+export default function Webhooks({ channel }: { channel: Channel }) {
   const result = useApi("GET /api/webhooks", { query: { channel: channel.id } });
   const [created, setCreated] = useState<Webhook>();
   const create = async (field: Fields) => {
@@ -47,6 +45,7 @@ function Webhooks({ channel }: { channel: Channel }) {
               description="Shown as the author of its messages."
               maxLength={64}
               required
+              autoFocus
               data-autofocus
             />
           </Form>

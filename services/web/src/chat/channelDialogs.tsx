@@ -3,7 +3,9 @@ import { navigate } from "wouter/use-hash-location";
 import { Kind } from "../relay/events";
 import { me } from "../relay/session";
 import { type Channel, changeChannel, channelPath } from "../state/channels";
+import { searchPath } from "../state/links";
 import { hasOtherOwner, membersOf, useMembers } from "../state/members";
+import { profileOf } from "../state/people";
 import { openForm } from "../ui/actions";
 import { PersonSelect } from "../ui/PersonSelect";
 import { PeopleField, peopleTags } from "../ui/people";
@@ -51,10 +53,18 @@ export async function openConversationWith(pubkey: string) {
   navigate(channelPath(await changeChannel(Kind.OpenConversation, ["p", pubkey])));
 }
 
+/** Opens the search with an operator for one channel or conversation, followed by text. */
+export function searchIn({ id, name, type, peers }: Channel, text = "") {
+  const label = peers[0] ? `@${profileOf(peers[0]).name}` : `#${name}`;
+  const hasName = type !== "direct" || peers.length === 1;
+  const value = !hasName || /\p{Quotation_Mark}/u.test(label) ? id : label;
+  navigate(searchPath(`in:${value.includes(" ") ? `"${value}"` : value} ${text}`));
+}
+
 export function openNewConversation() {
   openForm({
     title: "New direct message",
-    body: <PeopleField />,
+    body: <PeopleField exclude={[]} />,
     submit: "Start",
     onSubmit: async (field) =>
       navigate(channelPath(await changeChannel(Kind.OpenConversation, ...peopleTags(field("people"))))),

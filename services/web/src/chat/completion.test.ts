@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { matchTargets, unfinishedIn } from "./completion";
+import { commandIn, matchTargets, unfinishedIn } from "./completion";
 
 const targets = [
   ...["田中", "佐藤花子", "Tomás", "Joan Lee", "أحمد"].map((name) => ({
@@ -32,4 +32,11 @@ test("names are suggested in every script", () => {
 test("nothing is suggested in an address, inside a word or after a whole name", () => {
   for (const head of ["josé@Tom", "https://example.com/@Tom", "@an", "@田中さん", "@Joan Lee is", "@Tomás "])
     assert.deepEqual(suggest(head), [], head);
+});
+
+test("a command is a slash and a word at the start of a message", () => {
+  const commands = ["/remind me to call", " /Giphy\ncats", "/away"];
+  assert.deepEqual(commands.map(commandIn), ["/remind", "/Giphy", "/away"]);
+  for (const text of ["/etc/hosts is wrong", "// note", "`/remind`", "try /remind", "/"])
+    assert.equal(commandIn(text), "");
 });

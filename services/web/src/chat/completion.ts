@@ -48,3 +48,7 @@ export function matchTargets(targets: Target[], typed: string): Target[] {
     .filter((target) => target.source[0] === sign && isBound(target) && matches(target))
     .sort((a, b) => rank(a) - rank(b) || a.source.localeCompare(b.source));
 }
+
+/** Returns the slash command with which text starts, such as "/remind", or "". A longer path is none. */
+export const commandIn = (text: string) =>
+  text.trim().match(/^[/／]\p{L}[\p{L}\p{N}_-]{0,31}(?=\s|$)/u)?.[0] ?? "";

@@ -1,6 +1,9 @@
 import { codeBlock } from "../ui/markup";
 
-/** Replaces a range, by default the selection, in a way that the user can undo. */
+/** Chromium inserts undoable text line by line, which takes seconds for hundreds of lines. */
+const maxUndoableLines = 50;
+
+/** Replaces a range, by default the selection. The user can undo that, unless the text is long. */
 export function insertText(
   input: HTMLTextAreaElement,
   text: string,
@@ -8,6 +11,11 @@ export function insertText(
   end = input.selectionEnd,
 ) {
   input.focus();
+  if (text.split("\n").length > maxUndoableLines) {
+    input.setRangeText(text, start, end, "end");
+    input.dispatchEvent(new Event("input", { bubbles: true }));
+    return;
+  }
   input.setSelectionRange(start, end);
   document.execCommand("insertText", false, text); // deprecated, but nothing else keeps the undo history
 }

@@ -15,3 +15,25 @@ export function linesOf(snippet: Snippet): Snippet[] {
   }
   return lines;
 }
+
+/** Removes the links to some addresses. A snippet can start, end or have a match in the middle of one. */
+export function withoutLinks(snippet: Snippet, urls: string[]): Snippet {
+  const isLink = (word: string) => {
+    const address = word.replace(/^.*\]\(|^…|\)?…?$/g, "");
+    const isPartOf = (url: string) =>
+      address === url ||
+      (word.startsWith("…") && url.endsWith(address)) ||
+      (word.endsWith("…") && url.startsWith(address));
+    return address !== "" && urls.some(isPartOf);
+  };
+  // The filler keeps the offsets of the fragments.
+  const masked = textOf(snippet).replace(/!?\[[^\]\n]*\]\(\S+|\S+/g, (word) =>
+    isLink(word) ? "\0".repeat(word.length) : word,
+  );
+  let end = 0;
+  return snippet.flatMap(({ text, match }) => {
+    end += text.length;
+    const kept = masked.slice(end - text.length, end).replaceAll("\0", "");
+    return kept ? { text: kept, match } : [];
+  });
+}

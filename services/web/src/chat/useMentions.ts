@@ -10,7 +10,7 @@ import { keySuffix, nameKey, qualifiedName } from "../state/namesakes";
 import { confirmNames, everybody, isNamed, type Profile, profileOf, useProfiles } from "../state/people";
 import { joinsSign } from "../state/words";
 import { findReferences, longestFirst, proseOf, type Reference, type Syntax } from "../ui/markup";
-import type { Target } from "./completion";
+import { matchTargets, type Target } from "./completion";
 import type { Draft } from "./useDraft";
 
 /** The values of a mention tag, which notifies the whole channel. */
@@ -20,6 +20,8 @@ export const groups = ["channel", "here"];
 const lookupTimeoutMs = 10_000;
 /** The number of names in one message that are searched for, if they are not in the first page. */
 const maxSearches = 20;
+/** More warnings would push the messages off the screen. */
+const maxWarnings = 3;
 
 /** Returns the text that mentions a user whose name is not unique. */
 export const qualifiedMention = (profile: Profile) => `@${qualifiedName(profile)}`;
@@ -49,6 +51,8 @@ function peopleTargets(people: Profile[], reserved: string[], members: Set<strin
 
 const afterAtSign = new RegExp(String.raw`[@＠](?<!${joinsSign}.)([^\p{Cc}@＠]{0,60})`, "gu");
 const afterHashSign = new RegExp(String.raw`[#＃](?<!${joinsSign}.)(?![\s#＃])([^\p{Cc}#＃]{0,60})`, "gu");
+/** Captures what may be meant as a name, and the slash that would make it a package, as in @types/node. */
+const firstWord = /^(\p{L}(?:[._-]?[\p{L}\p{M}\p{N}])*)(\/)?/u;
 
 /** Returns the distinct texts that follow a pattern's matches. They may go on after the name. */
 const fragments = (text: string, pattern: RegExp) =>
@@ -103,9 +107,9 @@ function outsidersOf(references: Reference[], names?: Names): string[] {
 
 /**
  * Resolves the mentions and channel links in a text. Text that was picked from the suggestions keeps its key.
- * Text that was typed counts only if it is the whole name of exactly one person.
+ * Text that was typed counts only if it is the whole name of exactly one person. Any other name gets a warning.
  */
-function resolve(
+export function resolve(
   { text, picked, isDirect, syntax }: MentionText,
   userGroups: UserGroup[],
   people: Profile[],
@@ -120,7 +124,24 @@ function resolve(
       .map(({ id, name }) => ({ name, channel: id, source: `#${name}` })),
   ];
   const references = [...picked.toSorted(longestFirst), ...targets.toSorted(longestFirst)];
-  return { targets, found: findReferences(text, references, syntax) };
+  // These come last, so they match only where no name does.
+  const unknown = fragmentsOf(text).names.flatMap((fragment) => {
+    const [, word, slash] = fragment.match(firstWord) ?? [];
+    return word && !slash ? { source: `@${word}` } : [];
+  });
+  const all = findReferences(text, [...references, ...unknown.sort(longestFirst)], syntax);
+  const warningOf = (reference: Reference) => {
+    const { source } = reference;
+    if (!unknown.includes(reference))
+      return `Several people are named ${source.slice(1)}. Pick one from the list to mention them.`;
+    const likeliest = matchTargets(targets, /^@(all|everyone)$/i.test(source) ? "@channel" : source)[0];
+    return `${source} mentions nobody.${likeliest ? ` Did you mean ${likeliest.source}?` : ""}`;
+  };
+  return {
+    targets,
+    found: all.filter(isBound),
+    warnings: all.filter((reference) => !isBound(reference)).map(warningOf),
+  };
 }
 
 const tagsOf = (references: Reference[]) => [
@@ -135,8 +156,13 @@ function loadReferences(input: MentionText, read = createReader()) {
       useGroups.getState().loaded || loadGroups(),
     ]);
     await confirmNames(names.people);
-    const { found } = resolve(input, useGroups.getState().groups, names.people.map(profileOf), names);
-    return { found, names };
+    const { found, warnings } = resolve(
+      input,
+      useGroups.getState().groups,
+      names.people.map(profileOf),
+      names,
+    );
+    return { found, warnings, names };
   };
   return withTimeout(load(), lookupTimeoutMs, "The names in this message could not be looked up.");
 }
@@ -155,14 +181,10 @@ export function useMentions(channel: Channel, { text, picked }: Draft, syntax: S
   useEffect(() => {
     if (hasAtSign) refreshGroups();
   }, [hasAtSign]);
-  const { targets, found } = resolve(input, userGroups, useProfiles(known?.people ?? []), known);
-  const warnings = found
-    .filter((reference) => !isBound(reference))
-    .map(
-      ({ source }) => `Several people are named ${source.slice(1)}. Pick one from the list to mention them.`,
-    );
+  const { targets, found, warnings } = resolve(input, userGroups, useProfiles(known?.people ?? []), known);
   // A message can be sent before its warning appears, so the warning stays until the next one is begun.
   const [missed, setMissed] = useState<string[]>([]);
+  const [lastWarnings, setLastWarnings] = useState<string[]>([]);
   const outsiders = text ? outsidersOf(found, known) : missed;
   const onAdded = (pubkey: string) => setMissed((keys) => keys.filter((key) => key !== pubkey));
   const isComplete = !key || (isCurrent && hasGroups && known?.people.every(isNamed));
@@ -173,14 +195,23 @@ export function useMentions(channel: Channel, { text, picked }: Draft, syntax: S
    */
   const finish = () => {
     setMissed(outsidersOf(found, known));
+    setLastWarnings(isComplete ? warnings : []);
     if (!isComplete)
-      loadReferences(input, read).then(
-        ({ found, names }) => setMissed(outsidersOf(found, names)),
-        console.warn,
-      );
+      loadReferences(input, read).then(({ found, warnings, names }) => {
+        setMissed(outsidersOf(found, names));
+        setLastWarnings(warnings);
+      }, console.warn);
     return { tags: tagsOf(found), pending: isComplete ? undefined : input };
   };
-  return { targets, warnings, outsiders, onAdded, finish, found: found.filter(isBound) };
+  const current = known ? warnings : [];
+  return {
+    targets,
+    warnings: (text ? current : lastWarnings).slice(0, maxWarnings),
+    outsiders,
+    onAdded,
+    finish,
+    found,
+  };
 }
 
 export type Mentions = ReturnType<typeof useMentions>;

@@ -1,7 +1,7 @@
 import { type RefObject, useCallback, useLayoutEffect, useRef, useState } from "react";
 
 const tolerancePixels = 40;
-const folded = '.fold[aria-expanded="false"], details:not([open]) > summary';
+const folded = ':is(.fold, .show-more)[aria-expanded="false"], details:not([open]) > summary';
 
 /**
  * Keeps an element scrolled to the bottom as it or its content resizes, until the user scrolls up.

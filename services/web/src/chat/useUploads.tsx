@@ -1,9 +1,9 @@
 import { CloseButton, FileButton, Group, Progress, Text } from "@mantine/core";
 import { FileText, Paperclip } from "lucide-react";
 import { type ClipboardEvent, type RefObject, useEffect, useEffectEvent, useRef } from "react";
-import { create } from "zustand";
 import { thumbnailOf, useImage } from "../relay/blobs";
-import { type Attachment, upload } from "../relay/media";
+import { type Attachment, nameOf, withFile } from "../relay/media";
+import { endTransfer, startTransfers, type Transfer, transfersOf, useTransfers } from "../state/uploads";
 import { IconButton, showError, showWarning } from "../ui/actions";
 import { describeError } from "../ui/format";
 import { postponeReloadWhile } from "../ui/reload";
@@ -11,45 +11,25 @@ import type { Draft, UpdateDraft } from "./useDraft";
 
 const paneSelector = "section:has(.composer)";
 
-interface Transfer {
-  id: number;
-  /** The ID of the draft that receives the file. */
-  draft: string;
-  file: File;
-  /** From 0 to 1. */
-  progress: number;
-  controller: AbortController;
-}
-
-/** The unfinished uploads. They continue while the user is in another channel. */
-const useTransfers = create<Transfer[]>(() => []);
-let lastId = 0;
-
 postponeReloadWhile(() => useTransfers.getState().length > 0);
 
-const changeTransfers = (change: (all: Transfer[]) => Transfer[]) => useTransfers.setState(change, true);
-
-const removeTransfer = ({ id }: Transfer) => changeTransfers((all) => all.filter((other) => other.id !== id));
-
-/** Returns the stored file, or undefined if the upload failed or was canceled. */
-function run({ id, file, controller: { signal } }: Transfer) {
-  const onProgress = (progress: number) =>
-    changeTransfers((all) => all.map((other) => (other.id === id ? { ...other, progress } : other)));
-  return upload(file, { warn: showWarning, onProgress, signal }).catch((error) => {
-    if (!signal.aborted) showError(`${file.name}: ${describeError(error)}`);
-    return undefined;
-  });
+/** Returns the message box or editor under the pointer, or else the message box of that pane or the last. */
+function dropTarget({ target }: DragEvent) {
+  const closest = (selector: string) => (target instanceof Element ? target.closest(selector) : null);
+  return (
+    closest(".composer") ?? [...(closest(paneSelector) ?? document).querySelectorAll(".composer")].at(-1)
+  );
 }
 
-/** Passes on the files that are dropped on input's pane. The last pane also takes those dropped elsewhere. */
+/** Passes on the dropped files that are meant for input. */
 function useDrop(input: RefObject<HTMLElement | null>, onFiles: (files: File[]) => void) {
   const handleDrag = useEffectEvent((event: DragEvent) => {
     if (!event.dataTransfer?.types.includes("Files")) return;
     event.preventDefault(); // the browser would open the file
     const pane = input.current?.closest("section");
-    const pointed = event.target instanceof Element ? event.target.closest(paneSelector) : null;
-    const isTarget = pane === (pointed ?? [...document.querySelectorAll(paneSelector)].at(-1));
-    pane?.toggleAttribute("data-dropping", isTarget && event.type === "dragover");
+    const target = dropTarget(event);
+    const isTarget = target?.contains(input.current);
+    pane?.toggleAttribute("data-dropping", pane.contains(target ?? null) && event.type === "dragover");
     if (isTarget && event.type === "drop") onFiles([...event.dataTransfer.files]);
   });
   useEffect(() => {
@@ -66,37 +46,19 @@ interface Options {
   draftId: string;
   draft: Draft;
   update: UpdateDraft;
-  /** Called when an upload fails or is canceled. */
-  onIncomplete(): void;
 }
 
 /** Attaches the files that are chosen, pasted or dropped to a draft. */
-export function useUploads({ input, draftId, draft, update, onIncomplete }: Options) {
+export function useUploads({ input, draftId, draft, update }: Options) {
   const resetButton = useRef<() => void>(null);
-  const transfers = useTransfers().filter((transfer) => transfer.draft === draftId);
+  const transfers = transfersOf(draftId, useTransfers());
   const without = (files: Attachment[], file: Attachment) => files.filter(({ x }) => x !== file.x);
 
-  const attach = async (files: File[]) => {
+  const attach = (files: File[]) => {
     resetButton.current?.();
-    const added = files.map((file) => ({
-      id: ++lastId,
-      draft: draftId,
-      file,
-      progress: 0,
-      controller: new AbortController(),
-    }));
-    changeTransfers((all) => [...all, ...added]);
-    for (const transfer of added) {
-      const uploaded = await run(transfer);
-      if (uploaded) update((draft) => ({ files: [...without(draft.files, uploaded), uploaded] }));
-      else if (!transfer.controller.signal.aborted) onIncomplete();
-      removeTransfer(transfer);
-    }
-  };
-  const cancel = (transfer: Transfer) => {
-    onIncomplete();
-    transfer.controller.abort();
-    removeTransfer(transfer);
+    const onUploaded = (file: Attachment) => update((draft) => ({ files: withFile(draft.files, file) }));
+    const onFailed = ({ name }: File, error: unknown) => showError(`${name}: ${describeError(error)}`);
+    startTransfers(files, { id: draftId, onUploaded, onFailed }, showWarning);
   };
   useDrop(input, attach);
 
@@ -112,7 +74,7 @@ export function useUploads({ input, draftId, draft, update, onIncomplete }: Opti
       /^(https?|file):\S+$/.test(line) || files.some(({ name }) => line.endsWith(name));
     if (files.length === 0 || !lines.every(isLabel)) return;
     event.preventDefault();
-    void attach(files);
+    attach(files);
   };
 
   const button = (
@@ -130,14 +92,21 @@ export function useUploads({ input, draftId, draft, update, onIncomplete }: Opti
         />
       ))}
       {transfers.map((transfer) => (
-        <Uploading key={transfer.id} transfer={transfer} onCancel={() => cancel(transfer)} />
+        <Uploading key={transfer.id} transfer={transfer} onCancel={() => endTransfer(transfer)} />
       ))}
     </Group>
   );
   return { busy: transfers.length > 0, button, list, handlePaste };
 }
 
-function Uploading({ transfer: { file, progress }, onCancel }: { transfer: Transfer; onCancel(): void }) {
+/** A file with the progress of its upload. */
+export function Uploading({
+  transfer: { file, progress },
+  onCancel,
+}: {
+  transfer: Transfer;
+  onCancel?(): void;
+}) {
   return (
     <div className="pending-file">
       <span className="icon-tile">
@@ -149,7 +118,7 @@ function Uploading({ transfer: { file, progress }, onCancel }: { transfer: Trans
         </Text>
         <Progress size="sm" mt={4} value={Math.round(progress * 100)} aria-label={`Uploading ${file.name}`} />
       </div>
-      <CloseButton aria-label={`Cancel the upload of ${file.name}`} onClick={onCancel} />
+      {onCancel && <CloseButton aria-label={`Cancel the upload of ${file.name}`} onClick={onCancel} />}
     </div>
   );
 }
@@ -160,9 +129,9 @@ function PendingFile({ file, onRemove }: { file: Attachment; onRemove(): void })
     <div className="pending-file">
       <span className="icon-tile">{image ? <img src={image} alt="" /> : <FileText />}</span>
       <Text size="xs" truncate>
-        {file.filename}
+        {nameOf(file)}
       </Text>
-      <CloseButton aria-label={`Remove ${file.filename}`} onClick={onRemove} />
+      <CloseButton aria-label={`Remove ${nameOf(file)}`} onClick={onRemove} />
     </div>
   );
 }

@@ -7,6 +7,7 @@ import { useChannelLabel } from "../chat/ChannelLabel";
 import { refreshPreferences } from "../notifications";
 import { isActive } from "../notifications/activity";
 import { isEnabled } from "../notifications/device";
+import { offerNotifications } from "../notifications/Offer";
 import { hasPush, permission } from "../notifications/push";
 import { assistantName, authorOf, type Event, messageKinds, now, webhookName } from "../relay/events";
 import { attentionIn, badgeCountIn, useAttentionScopes } from "../state/attention";
@@ -50,6 +51,7 @@ function isWanted(event: Event, { channel, thread, mention }: Arrival): boolean 
 /** Schedules an alert for a new unread message, if it is meant for the user and push will not show it. */
 export function queueAlert(event: Event, arrival: Arrival) {
   if (!isWanted(event, arrival) || (hasPush() && !isActive())) return;
+  offerNotifications();
   refreshPreferences(); // another device may have paused notifications
   const others = usePending.getState().alerts.filter((alert) => alert.arrival.key !== arrival.key);
   usePending.setState({ alerts: [...others, { event, arrival }] });
@@ -122,6 +124,7 @@ export function Alerts() {
     };
   });
   useEffect(() => {
+    if (attention.count > 0) offerNotifications(); // for messages that arrived while the app was closed
     const timer = setTimeout(() => setAttention(attention).catch(console.warn), titleDelayMs);
     return () => clearTimeout(timer);
   }, [attention]);

@@ -14,6 +14,7 @@ import { attentionIn, isConversation, useAttentionScopes } from "../state/attent
 import { channelPath } from "../state/channels";
 import { contextPath } from "../state/links";
 import { onChannelEvent } from "../state/messages";
+import { useOutbox } from "../state/outbox";
 import type { Unread } from "../state/readState";
 import { deletedBy } from "../state/timeline";
 import { markAllRead, useFollowedThreads, useUnreadLoaded } from "../state/unread";
@@ -24,6 +25,7 @@ import { Person } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
 import { fetchItems, type Items } from "./items";
 import { Byline, LinkedCard, Section } from "./parts";
+import Unsent from "./Unsent";
 
 /** The limit applies to unread conversations, to unread threads and to the other followed threads. */
 const maxListed = 50;
@@ -91,12 +93,14 @@ export default function Inbox() {
   );
   return (
     <Page title="Inbox" actions={settings}>
+      <Unsent />
       <Async result={result}>{(items) => <Sections items={items} {...lists} />}</Async>
     </Page>
   );
 }
 
 function Sections({ items, conversations, threads, followed, unread }: Lists & { items: Items }) {
+  const hasUnsent = useOutbox(({ entries }) => entries.length > 0);
   const isNew = ({ id }: Event) => unread.includes(id);
   const listed = (message: Event) => !items.approvals.includes(message);
   const fresh = [...items.messages.values()].filter(isNew).filter(listed);
@@ -106,7 +110,10 @@ function Sections({ items, conversations, threads, followed, unread }: Lists & {
   const inThreadCards = threads.map(({ last }) => last);
   const mentions = [...fresh, ...earlier].filter(({ id }) => !inThreadCards.includes(id));
   const roots = followed.flatMap((root) => items.messages.get(root) ?? []);
-  if ([items.approvals, conversations, threads, mentions, roots].every(({ length }) => length === 0)) {
+  if (
+    !hasUnsent &&
+    [items.approvals, conversations, threads, mentions, roots].every(({ length }) => length === 0)
+  ) {
     return (
       <Empty icon={InboxIcon} title="You are all caught up">
         Direct messages, missed calls, mentions, replies in your threads and approval requests appear here.

@@ -1,4 +1,5 @@
 import { type Event, Kind, parseObject } from "../relay/events";
+import { withoutQuoteLink } from "../state/quotes";
 
 /** Removes the commonest Markdown. Single markers stay, because they are as often part of a path or name. */
 export const withoutMarkup = (text: string) =>
@@ -13,6 +14,6 @@ export function previewOf(row: Event): string {
   const text =
     row.kind === Kind.ApprovalRequested
       ? `Approval needed: ${parseObject(row.content).message}`
-      : row.content;
+      : withoutQuoteLink(row.content, row);
   return withoutMarkup(text).trim();
 }

@@ -1,6 +1,6 @@
-type Setting = "desktop" | "sound";
+type Setting = "desktop" | "sound" | "offer";
 
-/** Both settings belong to this browser, and are on until the user turns them off. */
+/** These settings belong to this browser, and are on until the user turns them off. */
 export const isEnabled = (setting: Setting) => localStorage.getItem(`alerts:${setting}`) !== "off";
 
 export const setEnabled = (setting: Setting, on: boolean) =>

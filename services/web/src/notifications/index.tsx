@@ -4,11 +4,15 @@ import { useAccount } from "../state/notifications";
 import { openDialog } from "../ui/actions";
 import { lazy } from "../ui/lazy";
 import { reportActivity } from "./activity";
+import { closeOffer } from "./Offer";
 import { checkPush } from "./push";
 
 const Preferences = lazy(() => import("./Preferences"));
 
-export const openNotificationSettings = () => openDialog("Notifications", <Preferences />);
+export function openNotificationSettings() {
+  openDialog("Notifications", <Preferences />);
+  closeOffer();
+}
 
 const refreshMs = 10_000;
 let refreshedAt = 0;

@@ -1,6 +1,6 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
-import { type Event, isHex32, Kind, now, tagsNamed } from "./events";
+import { type Event, isHex32, Kind, now, tagsNamed, tagValue } from "./events";
 import { apiUrl, authorization, authorized, request, type Transport } from "./http";
 import type { Output } from "./routes";
 import { sign } from "./session";
@@ -30,6 +30,45 @@ export function attachmentsOf(event: Event): Attachment[] {
   return tagsNamed(event, "imeta")
     .map((tag) => Object.fromEntries(tag.slice(1).map((field) => field.split(/ (.*)/s))))
     .filter((file) => file.url && isHex32(file.x));
+}
+
+/** Adds a file to the end of a list, and removes an earlier copy. */
+export const withFile = (files: Attachment[], file: Attachment) => [
+  ...files.filter(({ x }) => x !== file.x),
+  file,
+];
+
+/** Removes the links to attachments at the ends of lines, which NIP-92 requires in the text. */
+export function withoutAttachmentLinks(text: string, files: Attachment[]): string {
+  if (files.length === 0) return text;
+  const urls = new Set(files.map(({ url }) => url));
+  const strip = (line: string) => {
+    if (urls.has(line.replace(/^!?\[[^\]]*\]\((.*)\)$/, "$1"))) return [];
+    const words = line.split(" ");
+    const kept = words.slice(0, words.findLastIndex((word) => !urls.has(word)) + 1);
+    return kept.length > 0 ? [kept.join(" ")] : [];
+  };
+  return text.split("\n").flatMap(strip).join("\n");
+}
+
+/** Appends the links that withoutAttachmentLinks removes. */
+export const withAttachmentLinks = (text: string, files: Attachment[]) =>
+  [text, ...files.map(({ url }) => url)].join("\n").trim();
+
+/** Returns the text and the files that a message has after its latest edit. */
+export function currentVersion(message: Event, edit?: Event) {
+  // Other clients edit only the text, so an edit without imeta tags keeps the files unless it says otherwise.
+  const setsFiles = edit && (tagValue(edit, "imeta") || tagValue(edit, "attachments") === "none");
+  const files = attachmentsOf(setsFiles ? edit : message);
+  return { files, text: withoutAttachmentLinks((edit ?? message).content, files) };
+}
+
+/** Returns the tags with which an edit sets a message's files. */
+export function attachmentTags(message: Event, files: Attachment[]): string[][] {
+  const original = tagsNamed(message, "imeta");
+  if (files.length === 0 && original.length > 0) return [["attachments", "none"]];
+  // The relay accepts an exact copy of the message's tag, even if its rules for files have changed since.
+  return files.map((file) => original.find((tag) => tag.includes(`url ${file.url}`)) ?? imetaTag(file));
 }
 
 /** Reports whether a media type is an image that cannot contain scripts. */
@@ -66,6 +105,16 @@ function withProgress(onProgress?: (fraction: number) => void): Transport {
     });
 }
 
+/** The formats of cameras that neither the relay nor the browser may recognize. */
+const cameraName =
+  /\.(3fr|360|ar[iw]|braw|cr[23mw]|dcr|dng|erf|fff|gpr|hei[cf]|hif|iiq|ins[pv]|jxl|kdc|lrv|m2?ts|mef|mos|mrw|mxf|nef|nrw|orf|pef|r3d|ra[fw]|rw[2l]|sr[2fw]|x3f)$/i;
+
+/** Reports whether a file may be a photo or a video. detected is the media type that the relay found. */
+export const mayBeFromCamera = ({ name, type }: Pick<File, "name" | "type">, detected = "") =>
+  [type, detected].some((type) => /^(image|video|audio)\//.test(type)) ||
+  cameraName.test(name) ||
+  !name.includes(".");
+
 interface UploadOptions {
   warn?(text: string): void;
   /** Receives the part of the file that has been sent, from 0 to 1. */
@@ -90,8 +139,10 @@ export async function upload(
     () => token("media", ["x", bytesToHex(hash.digest())]),
   );
   const { nip94 = [], url, sha256: x, warning }: Output<"PUT /media"> = await response.json();
-  if (warning) warn?.(`${file.name}: ${warning}.`);
-  return { ...Object.fromEntries(nip94), url, x, filename: file.name.replace(/[/\\\p{Cc}]/gu, "_") };
+  const fields = Object.fromEntries(nip94);
+  // The relay warns of every file whose type it does not know.
+  if (warning && mayBeFromCamera(file, fields.m)) warn?.(`${file.name}: ${warning}.`);
+  return { ...fields, url, x, filename: file.name.replace(/[/\\\p{Cc}]/gu, "_") };
 }
 
 /** A blob exceeds the size that its reader accepts. */
@@ -127,4 +178,25 @@ export async function saveFile(file: Attachment, loaded?: string) {
   const href = loaded ?? (await download(file.x));
   Object.assign(document.createElement("a"), { href, download: file.filename ?? file.x }).click();
   if (!loaded) setTimeout(() => URL.revokeObjectURL(href), 60_000);
+}
+
+/** Shows a PDF in the browser's own viewer, in a new tab. Call it during a click. */
+export async function openPdf(file: Attachment) {
+  const tab = window.open(); // after the download, it would be blocked as a pop-up
+  if (!tab) return saveFile(file);
+  tab.opener = null;
+  try {
+    // With this type, a browser never takes the bytes for a page of the app's origin.
+    const url = URL.createObjectURL(new Blob([await fetchBlob(file.x)], { type: "application/pdf" }));
+    tab.location.replace(url);
+    // The viewer reads the URL again to save the file.
+    const timer = setInterval(() => {
+      if (!tab.closed) return;
+      clearInterval(timer);
+      URL.revokeObjectURL(url);
+    }, 60_000);
+  } catch (error) {
+    tab.close();
+    throw error;
+  }
 }

@@ -9,6 +9,7 @@ import {
 import { bytesToHex, hexToBytes } from "nostr-tools/utils";
 import { create } from "zustand";
 import { persist } from "zustand/middleware";
+import { eraseClaims } from "./claims";
 import { type Event, isHex32, Kind, now, parseObject } from "./events";
 import { script } from "./scripts";
 import { call, withSession } from "./transport";
@@ -213,8 +214,10 @@ const signOutTimeoutMs = 3000;
 export async function signOut() {
   const timeout = new Promise((resolve) => setTimeout(resolve, signOutTimeoutMs));
   const secret = savedSecret();
+  const erased = eraseClaims();
   if (secret)
     await Promise.race([call("DELETE /api/session", {}, withSession(secret)).catch(console.warn), timeout]);
+  await Promise.race([erased, timeout]);
   localStorage.clear();
   sessionStorage.clear();
   location.reload();

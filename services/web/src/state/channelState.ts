@@ -90,7 +90,8 @@ function parseChannel(event: Event, membership: Membership, me: string, pins?: E
   const visibility = has("private") ? "private" : "open";
   return {
     id,
-    name: tagValue(event, "name") || id,
+    // A conversation is named after its peers, so this name appears only if it has none.
+    name: tagValue(event, "name") || (has("p") ? "Only you" : id),
     topic: tagValue(event, "topic") || tagValue(event, "about"),
     about: tagValue(event, "about"),
     type: has("p") ? "direct" : visibility,

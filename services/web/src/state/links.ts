@@ -14,3 +14,7 @@ export function contextPath(message: Event): string {
   const { channel, thread } = scopeOf(message);
   return channelPath(channel, thread) + messagePath(message.id);
 }
+
+/** Returns the path of a search. The query is in a form that the router leaves alone. */
+export const searchPath = (query: string) =>
+  query ? `/search/${new URLSearchParams({ q: query })}` : "/search";

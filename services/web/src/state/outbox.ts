@@ -1,19 +1,23 @@
 // Connects the OutboxQueue to the relay and to React.
 
+import { create } from "zustand";
 import { useShallow } from "zustand/shallow";
 import { loadMentionTags, type MentionText } from "../chat/useMentions";
-import { batch } from "../relay/batch";
+import { claims } from "../relay/claims";
 import { Rejection } from "../relay/errors";
 import { now } from "../relay/events";
+import { isTransient } from "../relay/http";
+import { type Attachment, imetaTag, withAttachmentLinks, withFile } from "../relay/media";
 import { me, sign } from "../relay/session";
 import { isOnline, onOnline, submit } from "../relay/socket";
 import { systemClock } from "../relay/timers";
 import { codesIn, loadEmojiTags } from "./customEmoji";
 import { acknowledge, loadedRows } from "./messages";
-import { isHeld, keyPrefix, type Message, OutboxQueue } from "./outboxQueue";
+import { type Entry, isHeld, keyPrefix, type Message, OutboxQueue } from "./outboxQueue";
+import { endTransfer, handOver, runTransfers, transfersOf, useTransfers } from "./uploads";
 
-/** How long this tab leaves another tab's message to that tab, which may have closed. */
-const takeOverMs = 5000;
+/** A message that is sent within this time is never pointed out as unsent. */
+const overdueMs = 2000;
 
 /** The input for a message's final tags. */
 interface Lookup {
@@ -26,6 +30,7 @@ interface Lookup {
 const outbox = new OutboxQueue<Lookup>({
   clock: systemClock,
   storage: () => localStorage,
+  claims,
   me,
   now,
   isOnline,
@@ -41,13 +46,32 @@ const outbox = new OutboxQueue<Lookup>({
 
 export const useOutbox = outbox.store;
 
+export type Unsent = Entry<Lookup>;
+
+/** The keys of the entries that existed overdueMs ago. */
+const useOverdue = create<string[]>(() => []);
+
+const messageTransfers = () =>
+  useTransfers.getState().filter(({ receiver }) => receiver.id.startsWith(keyPrefix));
+
 /** Loads the unsent messages, and sends them whenever the connection is up. */
 export function syncOutbox() {
-  const takeOver = batch(outbox.flush, takeOverMs);
+  useOutbox.subscribe(({ entries }) => {
+    const keys = entries.map(({ key }) => key);
+    systemClock.after(overdueMs, () => useOverdue.setState(keys, true));
+    for (const transfer of messageTransfers())
+      if (!entries.some(({ key, missing }) => missing && key === transfer.receiver.id)) endTransfer(transfer);
+  });
   outbox.restore();
-  onOnline(outbox.flush);
-  addEventListener("storage", ({ key }) => {
-    if (key?.startsWith(keyPrefix) && outbox.reload().length > 0) takeOver();
+  outbox.takeOver();
+  onOnline(() => {
+    outbox.flush();
+    void runTransfers(messageTransfers().filter(({ error }) => error && isTransient(error)));
+  });
+  addEventListener("storage", ({ key }) => key?.startsWith(keyPrefix) && outbox.flush());
+  addEventListener("focus", outbox.takeOver);
+  addEventListener("beforeunload", (event) => {
+    if (messageTransfers().length > 0) event.preventDefault();
   });
 }
 
@@ -58,34 +82,78 @@ interface KnownMentions {
   pending?: MentionText;
 }
 
+interface Written extends Pick<Message<Lookup>, "channel" | "kind" | "tags"> {
+  text: string;
+  files: Attachment[];
+  /** The ID of the draft. The message takes over its unfinished uploads. */
+  draftId: string;
+}
+
 /** Stores a message and shows it, before it returns. It throws if the browser's storage is full. */
-export function sendMessage(message: Omit<Message<Lookup>, "lookup">, mentions: KnownMentions) {
-  const tags = [...message.tags, ...mentions.tags];
-  const lookup = mentions.pending ? { tags: message.tags, mentions: mentions.pending } : { tags };
-  const isComplete = !mentions.pending && codesIn(message.content).length === 0;
-  outbox.add({ ...message, tags, lookup: isComplete ? undefined : lookup });
+export function sendMessage({ channel, kind, text, draftId, ...written }: Written, mentions: KnownMentions) {
+  let { files } = written;
+  const compose = (receiverId: string): Message<Lookup> => {
+    const ownTags = [...written.tags, ...files.map(imetaTag)];
+    const tags = [...ownTags, ...mentions.tags];
+    const lookup = mentions.pending ? { tags: ownTags, mentions: mentions.pending } : { tags };
+    const isComplete = !mentions.pending && codesIn(text).length === 0;
+    return {
+      channel,
+      kind,
+      tags,
+      content: withAttachmentLinks(text, files),
+      lookup: isComplete ? undefined : lookup,
+      missing: transfersOf(receiverId).map(({ file }) => file.name),
+    };
+  };
+  const key = outbox.add(compose(draftId));
+  handOver(draftId, {
+    id: key,
+    onUploaded: (file) => {
+      files = withFile(files, file);
+      outbox.revise(key, compose(key));
+    },
+  });
 }
 
-/** Returns why the event with an ID is unsent, and what the user can do. It is undefined for any other event. */
-export function useDelivery(id: string) {
-  const { entry, held, stalled } = useOutbox(
-    useShallow(({ entries, stalled }) => {
-      const entry = entries.find(({ event }) => event.id === id);
-      return { entry, held: entry && isHeld(entry, entries), stalled: entry && stalled.includes(entry.key) };
-    }),
-  );
-  return (
-    entry && {
-      error: entry.failure && new Rejection(entry.failure.message, entry.failure.code),
-      /** An earlier message has failed. */
-      held,
-      /** The names or emoji in the message cannot be looked up at the moment. */
-      stalled,
-      retry: () => outbox.retry(entry),
-      skipLookup: () => outbox.skipLookup(entry),
-      discard: () => outbox.discard(entry),
-    }
-  );
+/** Returns the unsent message whose event has an ID, if there is one. */
+export const useUnsent = (id: string) =>
+  useOutbox(({ entries }) => entries.find(({ event }) => event.id === id));
+
+/** Returns why a message cannot be sent without the user, if that is so. */
+function errorOf({ key, failure }: Unsent, all = useTransfers.getState()): unknown {
+  const transfers = transfersOf(key, all);
+  if (transfers.length > 0) return transfers.find(({ error }) => error)?.error;
+  return failure && new Rejection(failure.message, failure.code);
 }
 
-export type Delivery = NonNullable<ReturnType<typeof useDelivery>>;
+/** Counts the messages that are taking unusually long, and those that need the user. */
+export function useUnsentCounts() {
+  const { entries, stalled } = useOutbox();
+  const overdue = useOverdue(
+    (keys) => entries.filter(({ key, failure }) => failure || keys.includes(key)).length,
+  );
+  const stuck = useTransfers(
+    (all) => entries.filter((entry) => errorOf(entry, all) || stalled.includes(entry.key)).length,
+  );
+  return { overdue, stuck };
+}
+
+/** Returns why a message is unsent, and what the user can do. */
+export function useDelivery(entry: Unsent) {
+  const { entries, stalled } = useOutbox();
+  const transfers = useTransfers(useShallow((all) => transfersOf(entry.key, all)));
+  return {
+    error: errorOf(entry),
+    transfers,
+    overdue: useOverdue((keys) => keys.includes(entry.key)),
+    /** An earlier message has failed. */
+    held: isHeld(entry, entries),
+    /** The names or emoji in the message cannot be looked up at the moment. */
+    stalled: stalled.includes(entry.key),
+    retry: () => (entry.missing ? runTransfers(transfers.filter(({ error }) => error)) : outbox.retry(entry)),
+    skipFiles: () => outbox.retry(entry),
+    skipLookup: () => outbox.skipLookup(entry),
+    discard: () => outbox.discard(entry),
+  };
+}

@@ -2,16 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { getEventHash } from "nostr-tools/pure";
+import type { Claims } from "../relay/claims";
 import { type Event, Kind, tagValue, tagValues } from "../relay/events";
 import { sleep } from "../relay/retry";
 import { TestClock, TestRelay } from "../relay/testing";
 import type { Clock } from "../relay/timers";
-import { type Entry, OutboxQueue } from "./outboxQueue";
+import { type Entry, keyPrefix, OutboxQueue } from "./outboxQueue";
 import { fakeEvent } from "./testing";
 
 const me = "a".repeat(64);
-/** How long a write to local storage takes to reach another tab. */
-const propagationMs = 20;
 
 /** A browser profile with its relay. A message's lookup is the key that it mentions. */
 class Device {
@@ -20,23 +19,43 @@ class Device {
   lookupsFail = false;
   signerFails = false;
   storageIsFull = false;
+  /** How long a write to local storage takes to reach another tab. */
+  propagationMs = 20;
+  readonly #claimed = new Map<string, Event | null>();
+  readonly #storageListeners = new Map<object, () => void>();
   readonly writes: { tab?: object; at: number; key: string; value?: string }[] = [];
 
   /** The texts that the relay has stored. */
   stored = () => this.relay.log.map(({ content }) => content);
 
-  /** Closing a tab stops its timers, so its work stops wherever it has got to. */
+  /** Closing or stalling a tab stops its callbacks, so its work stops wherever it has got to. */
   openTab() {
     let isOpen = true;
+    /** A stalled tab runs its callbacks late, and before it sees what other tabs have written meanwhile. */
+    let stall: { since: number; callbacks: (() => void)[] } | undefined;
+    let blind = { since: 0, until: 0 };
+    const run = (callback: () => void) => (stall ? stall.callbacks.push(callback) : isOpen && callback());
     const clock: Clock = {
       now: this.clock.now,
-      after: (delayMs, action) => this.clock.after(delayMs, () => isOpen && action()),
+      after: (delayMs, action) => {
+        let isCanceled = false;
+        const cancel = this.clock.after(delayMs, () => run(() => isCanceled || action()));
+        return () => {
+          isCanceled = true;
+          cancel();
+        };
+      },
     };
     const connection = this.relay.connection(clock);
-    const storage = this.#storage();
+    const storage = this.#storage(
+      () => (clock.now() < blind.until ? blind.since : clock.now()),
+      () => run(outbox.flush),
+    );
+    const submitted: string[] = [];
     const outbox = new OutboxQueue<string>({
       clock,
       storage,
+      claims: this.#claims(clock),
       me: () => me,
       now: () => Math.floor(clock.now() / 1000),
       isOnline: connection.isOnline,
@@ -50,19 +69,35 @@ class Device {
         if (this.signerFails) throw new Error("The user declined.");
         return { ...template, pubkey: me, id: getEventHash({ ...template, pubkey: me }), sig: "signed" };
       },
-      submit: (event) => new Promise((...settle) => connection.submit(event).then(...whileOpen(settle))),
+      submit: (event) => {
+        submitted.push(event.content);
+        return new Promise((...settle) => connection.submit(event).then(...whileOpen(settle)));
+      },
       recentRows: () => [],
       onAccepted: () => {},
     });
     const whileOpen = (callbacks: ((value: unknown) => void)[]) =>
-      callbacks.map((callback) => (value: unknown) => isOpen && callback(value));
+      callbacks.map((callback) => (value: unknown) => run(() => callback(value)));
     outbox.restore();
-    connection.onOnline(() => isOpen && outbox.flush());
+    outbox.takeOver();
+    connection.onOnline(() => run(outbox.flush));
     connection.subscribe({ filters: [{}], onEvent: () => {} });
     connection.start();
     return {
       connection,
       outbox,
+      submitted,
+      stall: () => {
+        stall ??= { since: clock.now(), callbacks: [] };
+      },
+      resume: () => {
+        if (!stall) return;
+        const { since, callbacks } = stall;
+        stall = undefined;
+        blind = { since, until: clock.now() + this.propagationMs };
+        callbacks.forEach(run);
+        clock.after(this.propagationMs, outbox.flush);
+      },
       entries: () => outbox.reload(),
       say: (content: string, lookup?: string, channel = "a") =>
         outbox.add({ channel, kind: Kind.Chat, content, tags: [], lookup }),
@@ -73,15 +108,35 @@ class Device {
     };
   }
 
-  #storage() {
+  #claims(clock: Clock): Claims {
+    return {
+      claim: async ({ key, version }, event) => {
+        await sleep(this.relay.delayMs(), clock);
+        if (!this.#claimed.has(key + version)) this.#claimed.set(key + version, event);
+        const first = this.#claimed.get(key + version) ?? null;
+        await sleep(this.relay.delayMs(), clock);
+        return first;
+      },
+      close: ({ key, version }) =>
+        clock.after(this.relay.delayMs(), () => {
+          for (let i = 0; i <= version; i++) this.#claimed.set(key + i, null);
+        }),
+    };
+  }
+
+  /** seenUntil returns the time up to which the tab has received the other tabs' writes. */
+  #storage(seenUntil: () => number, onChange: () => void) {
     const tab = {};
+    this.#storageListeners.set(tab, onChange);
     const write = (key: string, value?: string) => {
       if (value && this.storageIsFull) throw new Error("QuotaExceededError");
       this.writes.push({ tab, at: this.clock.now(), key, value });
+      for (const [other, listener] of this.#storageListeners)
+        if (other !== tab && key.startsWith(keyPrefix)) this.clock.after(this.propagationMs, listener);
       items = read();
     };
     const read = () => {
-      const visible = this.writes.filter((w) => w.tab === tab || w.at + propagationMs <= this.clock.now());
+      const visible = this.writes.filter((w) => w.tab === tab || w.at + this.propagationMs <= seenUntil());
       return [...new Map(visible.map(({ key, value }) => [key, value]))].filter(([, value]) => value);
     };
     let items = read();
@@ -187,15 +242,72 @@ test("a full storage refuses the message at once", async () => {
   assert.deepEqual(tab.entries(), []);
 });
 
-test("a message that was deleted while its acknowledgment was lost does not come back", async () => {
+for (const direction of ["up", "down"] as const) {
+  test(`a message arrives once after 18 minutes on a link that is dead ${direction}stream`, async () => {
+    const { device, tab } = await setUp();
+    device.relay.socket.dropping[direction] = true;
+    tab.say("first");
+    tab.say("second");
+    await device.clock.advance(1000);
+    device.clock.sleep(18 * 60_000);
+    await device.clock.advance(60_000);
+    assert.deepEqual([device.stored(), tab.entries()], [["first", "second"], []]);
+  });
+}
+
+test("a message whose current date is refused is left to the user", async () => {
   const { device, tab, first } = await setUp();
-  device.relay.socket.dropping.down = true;
-  tab.say("deleted");
-  await device.clock.advance(1000);
-  assert.equal(device.relay.log.splice(0).length, 1);
-  device.clock.sleep(3_600_000);
+  device.relay.refuse = () => ["invalid: event timestamp too far from server time", "timestamp_out_of_range"];
+  tab.say("hello");
+  await device.clock.advance(10_000);
+  assert.deepEqual([tab.submitted, first().failure?.code], [["hello"], "timestamp_out_of_range"]);
+});
+
+test("only one tab sends after two have reconnected, however slow the storage is", async () => {
+  const { device, tab } = await setUp();
+  device.propagationMs = 2000;
+  const other = device.openTab();
+  await device.clock.advance(3000);
+  device.relay.reachable = false;
+  for (const { connection } of [tab, other]) connection.goOffline();
+  for (const text of ["one", "two", "three"]) tab.say(text);
+  await device.clock.advance(3000);
+  device.relay.reachable = true;
   await device.clock.advance(60_000);
-  assert.deepEqual([device.stored(), first().failure?.code], [[], "timestamp_out_of_range"]);
+  assert.deepEqual([device.stored(), other.submitted], [["one", "two", "three"], []]);
+});
+
+for (const outcome of ["sent", "discarded"]) {
+  test(`a tab that wakes up does not send a message that another tab has ${outcome}`, async () => {
+    const { device, tab } = await setUp();
+    device.propagationMs = 500;
+    const other = device.openTab();
+    await device.clock.advance(1000);
+    tab.say("hello", "priya");
+    tab.stall();
+    await device.clock.advance(1000);
+    if (outcome === "discarded") other.outbox.discard(other.entries()[0] as Entry<string>);
+    await device.clock.advance(15_000);
+    tab.resume();
+    await device.clock.advance(15_000);
+    assert.deepEqual([device.stored(), tab.entries()], [outcome === "sent" ? ["hello"] : [], []]);
+  });
+}
+
+test("a message waits for its files without holding back others, and outlasts an interrupted upload", async () => {
+  const { device, tab } = await setUp();
+  const message = { channel: "a", kind: Kind.Chat, tags: [] };
+  const key = tab.outbox.add({ ...message, content: "slides", missing: ["a.pdf"] });
+  tab.outbox.add({ ...message, content: "video", missing: ["b.mp4"] });
+  tab.say("later");
+  await device.clock.advance(1000);
+  tab.outbox.revise(key, { ...message, content: "slides and link" });
+  await device.clock.advance(1000);
+  tab.close();
+  const next = device.openTab();
+  await device.clock.advance(60_000);
+  assert.deepEqual(device.stored(), ["later", "slides and link"]);
+  assert.match(next.entries()[0]?.failure?.message ?? "", /b\.mp4 was interrupted/);
 });
 
 for (const hours of [1, 25]) {
@@ -234,11 +346,12 @@ const steps = fc.array(
     action: fc.constantFrom(
       ...(["say", "say", "say", "mention", "mention", "mention"] as const),
       ...(["cut", "drop requests", "drop responses", "drop both", "tunnel"] as const),
-      ...(["reload", "second tab", "wake", "lookups", "errors", "slow"] as const),
+      ...(["reload", "close", "stall", "stall", "resume"] as const),
+      ...(["wake", "lookups", "errors", "slow"] as const),
     ),
     /** Selects a channel, a socket or a tab. */
     choice: fc.nat(5),
-    thenMs: fc.oneof(fc.nat(150), fc.nat(3000)),
+    thenMs: fc.oneof(fc.nat(150), fc.nat(150), fc.nat(3000), fc.nat(15_000)),
   }),
   { minLength: 20, maxLength: 50 },
 );
@@ -253,6 +366,7 @@ test("each message arrives once, in order and with its tags, whatever fails", as
     };
     const device = new Device();
     const { clock, relay } = device;
+    device.propagationMs = [20, 300, 3000][seed % 3] as number;
     let maxDelayMs = 20;
     let errorRate = 0;
     relay.delayMs = () => Math.ceil(Math.random() * maxDelayMs);
@@ -267,7 +381,8 @@ test("each message arrives once, in order and with its tags, whatever fails", as
     const received = new Map<string, Event>();
     reader.subscribe({ filters: [{}], onEvent: (event) => received.set(event.id, event) });
     reader.start();
-    const tabs = [device.openTab()];
+    const tabs = [device.openTab(), device.openTab()];
+    let lastUsed = tabs[0];
     const written: string[][] = [];
 
     for (const { action, choice, thenMs } of steps) {
@@ -280,7 +395,10 @@ test("each message arrives once, in order and with its tags, whatever fails", as
           `text ${written.length}`,
           action === "say" ? "" : "priya",
         ] as const;
-        await clock.advance(propagationMs); // nobody changes tabs faster
+        tab.resume();
+        // Messages from different tabs have an order only if the second tab has seen the first message.
+        if (tab !== lastUsed) await clock.advance(device.propagationMs);
+        lastUsed = tab;
         tab.say(message[1], message[2] || undefined, message[0]);
         written.push([...message]);
       } else if (action === "cut") {
@@ -294,10 +412,13 @@ test("each message arrives once, in order and with its tags, whatever fails", as
         clock.sleep(choice * 7 * 60_000);
       } else if (action === "reload") {
         tab.close();
-        await clock.advance(2 * propagationMs);
+        await clock.advance(device.propagationMs);
         tabs[tabs.indexOf(tab)] = device.openTab();
-      } else if (action === "second tab" && tabs.length === 1) {
-        tabs.push(device.openTab());
+      } else if (action === "close") {
+        if (tabs.length === 1) tabs.push(device.openTab());
+        else tabs.splice(tabs.indexOf(tab), 1)[0]?.close();
+      } else if (action === "stall" || action === "resume") {
+        tab[action]();
       } else if (action === "wake") {
         for (const { connection } of tabs) connection.wake();
       } else if (action === "lookups") {
@@ -313,14 +434,12 @@ test("each message arrives once, in order and with its tags, whatever fails", as
     device.lookupsFail = false;
     errorRate = 0;
     maxDelayMs = 20;
+    // One tab must finish the work, even if the other stays stalled.
+    tabs[0]?.resume();
     await clock.advance(120_000);
-    // The user retries the messages that were on their way for so long that they need a new date.
-    const [{ outbox }] = tabs as [(typeof tabs)[number]];
-    for (const entry of outbox.reload().filter(({ failure }) => failure)) {
-      assert.equal(entry.failure?.code, "timestamp_out_of_range");
-      outbox.retry(entry);
-    }
-    await clock.advance(60_000);
+    assert.equal(relay.log.length, written.length);
+    for (const tab of tabs) tab.resume();
+    await clock.advance(120_000);
     const byChannel = (messages: string[][]) => messages.toSorted(([a = ""], [b = ""]) => a.localeCompare(b));
     for (const events of [relay.log, [...received.values()]]) {
       const arrived = events.map((event) => [tagValue(event, "h"), event.content, tagValue(event, "p")]);

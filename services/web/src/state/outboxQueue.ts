@@ -1,18 +1,21 @@
 // The user's unsent messages. A message is in local storage from Enter until the relay acknowledges it:
 //
-//   stored ──▶ names looked up, and signed ──▶ stored again ──▶ submitted ──▶ removed
+//   stored ──▶ names looked up, and signed ──▶ claimed ──▶ stored again ──▶ submitted ──▶ removed
 //
-// The signed event is stored before it is submitted, and resending it is idempotent. A lost
-// acknowledgment, a reload or a second tab therefore creates no duplicate. Each channel sends one message
-// at a time, which keeps the order.
+// Resending a signed event is idempotent, so a lost acknowledgment or a reload creates no duplicate. Each
+// channel sends one message at a time, which keeps the order.
+//
+// One tab sends. A tab that has stalled can wake up after another has taken over, and read outdated
+// entries. It then finds the message claimed, and can only repeat the other tab's event (ADR 188).
 
 import { type EventTemplate, getEventHash } from "nostr-tools/pure";
 import { create } from "zustand";
+import type { Claims } from "../relay/claims";
 import { isClockError } from "../relay/clock";
 import { codeOf, Rejection } from "../relay/errors";
 import { type Event, parseObject, tagValue, threadRoot } from "../relay/events";
 import { nonceTag } from "../relay/http";
-import { backoffMs, sleep } from "../relay/retry";
+import { backoffMs } from "../relay/retry";
 import type { Code } from "../relay/schema";
 import type { Clock } from "../relay/timers";
 
@@ -23,8 +26,10 @@ const previousKeyPrefix = "outbox:";
 const maxLeadSeconds = 60;
 /** An older message may no longer be meant, so the user must confirm it. */
 const maxWaitSeconds = 24 * 60 * 60;
-/** How long a write to local storage may take to reach the other tabs. */
-const storageDelayMs = 50;
+/** The key in local storage that names the tab that sends. */
+const senderKey = "sender";
+/** How long a message may make no progress before another tab takes over. No guarantee depends on it. */
+const takeOverMs = 10_000;
 
 export interface Message<Lookup> {
   channel: string;
@@ -34,6 +39,8 @@ export interface Message<Lookup> {
   tags: string[][];
   /** Set if the final tags need a request. It must survive JSON. */
   lookup?: Lookup;
+  /** The names of the files that have yet to be uploaded. The message waits for revise. */
+  missing?: string[];
 }
 
 export interface Entry<Lookup> {
@@ -44,9 +51,13 @@ export interface Entry<Lookup> {
   /** Its sig is empty until it is signed. Signing can change its time, tags and ID. */
   event: Event;
   lookup?: Lookup;
+  /** How often the relay has refused the message's date. Each version has one claim. */
+  version?: number;
+  /** As in Message. The entry then also has a failure, which stays if the uploading tab closes. */
+  missing?: string[];
   /**
    * Why the message cannot be sent without the user. It holds back the later messages of its thread,
-   * up to the order in holds. Usually, those are the messages that were written before it failed.
+   * up to the order in holds. Those are the messages that were written before it failed.
    */
   failure?: { message: string; code?: Code; holds: number };
 }
@@ -54,6 +65,7 @@ export interface Entry<Lookup> {
 export interface Environment<Lookup> {
   clock: Clock;
   storage(): Pick<Storage, "length" | "key" | "getItem" | "setItem" | "removeItem">;
+  claims: Claims;
   me(): string;
   /** Returns the relay's time in Unix seconds. */
   now(): number;
@@ -79,7 +91,7 @@ export const isHeld = (entry: Entry<unknown>, entries: Entry<unknown>[]) =>
       threadRoot(earlier.event) === threadRoot(entry.event),
   );
 
-const unsigned = <Lookup>(entry: Entry<Lookup>) => ({ ...entry, event: { ...entry.event, sig: "" } });
+const claimOf = ({ order, key, version = 0 }: Entry<unknown>) => ({ order, key, version });
 
 /** One tab's view of the unsent messages, which all tabs share. */
 export class OutboxQueue<Lookup> {
@@ -90,6 +102,7 @@ export class OutboxQueue<Lookup> {
   /** The channels that are sending, with the functions that cut their backoff short. */
   #sending = new Map<string, () => void>();
   #lastSent?: Event;
+  readonly #tab = nonceTag()[1] as string;
 
   constructor(private readonly environment: Environment<Lookup>) {}
 
@@ -126,26 +139,39 @@ export class OutboxQueue<Lookup> {
     return this.store.getState().entries;
   }
 
-  /** Stores a message, and sends it when possible. If the storage is full, it throws and keeps nothing. */
-  add({ channel, kind, content, tags, lookup }: Message<Lookup>) {
-    const entries = this.reload();
-    const nonce = nonceTag();
-    const template = {
-      kind,
-      content,
-      tags: [["h", channel], ...tags, nonce],
-      pubkey: this.environment.me(),
-      created_at: this.#timestamp(channel, threadRoot({ tags })),
-    };
-    const event = { ...template, id: getEventHash(template), sig: "" };
-    const order = Math.max(this.environment.clock.now(), (entries.at(-1)?.order ?? 0) + 1);
+  /** Stores a message, sends it when possible, and returns its key. It throws if the storage is full. */
+  add(message: Message<Lookup>): string {
+    const key = keyPrefix + nonceTag()[1];
+    const order = Math.max(this.environment.clock.now(), (this.reload().at(-1)?.order ?? 0) + 1);
     try {
-      this.#write({ key: keyPrefix + nonce[1], order, event, lookup });
+      this.#write(this.#entryOf(key, order, message));
     } catch (cause) {
       throw new Error("The message was not sent, because this browser's storage is full.", { cause });
     }
-    void this.#send(channel);
+    this.takeOver();
+    return key;
   }
+
+  /** Replaces a message that waits for files. It does nothing if the user has sent or discarded it. */
+  revise(key: string, message: Message<Lookup>) {
+    const entry = this.reload().find((entry) => entry.key === key);
+    if (entry?.missing) this.#write(this.#entryOf(key, entry.order, message));
+    this.takeOver();
+  }
+
+  /** Makes this the tab that sends. The tab that the user has just used is the least likely to be suspended. */
+  takeOver = () => {
+    if (this.environment.storage().getItem(senderKey) === this.#tab) {
+      for (const entry of this.reload()) void this.#send(channelOf(entry));
+      return;
+    }
+    try {
+      this.environment.storage().setItem(senderKey, this.#tab);
+    } catch {
+      this.environment.storage().removeItem(senderKey); // the storage is full, so every tab may send
+    }
+    this.flush();
+  };
 
   /** Sends all messages that can be sent, without waiting for a backoff. */
   flush = () => {
@@ -155,22 +181,46 @@ export class OutboxQueue<Lookup> {
     }
   };
 
-  /** Sends a failed message again. It keeps its place among the unsent messages. */
+  /** Sends a failed message again, without any missing files. It keeps its place among the unsent ones. */
   retry(entry: Entry<Lookup>) {
     const event = entry.event.sig ? entry.event : { ...entry.event, created_at: this.environment.now() };
-    this.#replace(entry, { ...entry, event, failure: undefined });
+    this.#replace(entry, { ...entry, event, failure: undefined, missing: undefined });
+    this.takeOver();
     this.flush();
   }
 
   /** Sends a message with the tags that were known when it was written. */
   skipLookup(entry: Entry<Lookup>) {
     this.#replace(entry, { ...entry, lookup: undefined });
+    this.takeOver();
     this.flush();
   }
 
-  discard({ key }: Entry<Lookup>) {
-    this.environment.storage().removeItem(key);
+  /** Stops sending a message. If it has been submitted, the relay may have it all the same. */
+  discard(entry: Entry<Lookup>) {
+    this.#remove(entry);
+    this.takeOver();
     this.flush();
+  }
+
+  #entryOf(key: string, order: number, message: Message<Lookup>): Entry<Lookup> {
+    const { channel, kind, content, tags, lookup, missing } = message;
+    const template = {
+      kind,
+      content,
+      tags: [["h", channel], ...tags, ["nonce", key.slice(keyPrefix.length)]],
+      pubkey: this.environment.me(),
+      created_at: this.#timestamp(channel, threadRoot({ tags })),
+    };
+    const entry = { key, order, lookup, event: { ...template, id: getEventHash(template), sig: "" } };
+    if (!missing?.length) return entry;
+    const reason = `The upload of ${missing.join(", ")} was interrupted, or is running in another tab.`;
+    return { ...entry, missing, failure: { message: reason, holds: 0 } };
+  }
+
+  #remove(entry: Entry<Lookup>) {
+    this.environment.claims.close(claimOf(entry));
+    this.environment.storage().removeItem(entry.key);
   }
 
   /** Returns the keys that have a prefix, with their values. */
@@ -193,8 +243,7 @@ export class OutboxQueue<Lookup> {
 
   #fail(entry: Entry<Lookup>, error: unknown, next = entry) {
     const message = error instanceof Error ? error.message : String(error);
-    // A message that only needs a new date will be accepted, so no message should overtake it.
-    const holds = isClockError(error) ? Number.MAX_SAFE_INTEGER : (this.reload().at(-1)?.order ?? 0);
+    const holds = this.reload().at(-1)?.order ?? 0;
     this.#replace(entry, { ...next, failure: { message, code: codeOf(error), holds } });
   }
 
@@ -211,19 +260,30 @@ export class OutboxQueue<Lookup> {
     return entries.find((entry) => channelOf(entry) === channel && !entry.failure && !isHeld(entry, entries));
   }
 
+  /** Resolves to true after a delay, or to false as soon as flush is called. */
+  #pause(channel: string, delayMs: number) {
+    return new Promise<boolean>((resolve) => {
+      this.#sending.set(channel, () => resolve(false));
+      this.environment.clock.after(delayMs, () => resolve(true));
+    });
+  }
+
   async #send(channel: string) {
     if (this.#sending.has(channel)) return;
     this.#sending.set(channel, () => {});
     let failures = 0;
     for (let entry = this.#next(channel); entry && this.environment.isOnline(); entry = this.#next(channel)) {
+      const sender = this.environment.storage().getItem(senderKey) ?? this.#tab;
+      if (sender !== this.#tab) {
+        const hasWaited = await this.#pause(channel, takeOverMs);
+        if (hasWaited && this.#next(channel) === entry) this.takeOver();
+        continue;
+      }
       try {
         await (entry.event.sig ? this.#submit(entry) : this.#sign(entry));
         failures = 0;
       } catch (error) {
-        await new Promise<void>((resolve) => {
-          this.#sending.set(channel, resolve);
-          this.environment.clock.after(backoffMs(++failures, error), resolve);
-        });
+        await this.#pause(channel, backoffMs(++failures, error));
       }
     }
     this.#sending.delete(channel);
@@ -253,10 +313,10 @@ export class OutboxQueue<Lookup> {
     } catch (error) {
       return this.#fail(entry, error);
     }
-    this.#replace(entry, { ...entry, event, lookup: undefined });
-    // If two tabs have signed the message at the same moment, both then read the last tab's event. A Web
-    // Lock would need HTTPS, and a suspended tab that held it would keep the other tabs from sending.
-    await sleep(storageDelayMs, this.environment.clock);
+    if (!this.reload().includes(entry)) return;
+    const claimed = await this.environment.claims.claim(claimOf(entry), event);
+    if (claimed) this.#replace(entry, { ...entry, event: claimed, lookup: undefined });
+    else this.#remove(entry);
   }
 
   async #submit(entry: Entry<Lookup>) {
@@ -265,12 +325,14 @@ export class OutboxQueue<Lookup> {
       await this.environment.submit(event);
     } catch (error) {
       if (!(error instanceof Rejection)) throw error;
-      // An event that is too old needs a new date, and so a new ID. Only the user may decide on that, because
-      // the relay may have stored the event earlier, and someone may have deleted it since.
-      return this.#fail(entry, error, isClockError(error) ? unsigned(entry) : entry);
+      if (!isClockError(error)) return this.#fail(entry, error);
+      // The relay acknowledges an event that it has, whatever its date. A new ID is therefore no duplicate.
+      const next = { ...entry, event: { ...event, sig: "" }, version: claimOf(entry).version + 1 };
+      const newDateHelps = Math.abs(this.environment.now() - event.created_at) > maxLeadSeconds;
+      return newDateHelps ? this.#replace(entry, next) : this.#fail(entry, error, next);
     }
     this.#lastSent = event;
     this.environment.onAccepted(event);
-    this.environment.storage().removeItem(entry.key);
+    this.#remove(entry);
   }
 }

@@ -6,8 +6,10 @@ import { isHex32 } from "../relay/events";
 import { relayUrl } from "../relay/http";
 import { me } from "../relay/session";
 import { channelPath } from "../state/channels";
+import { limitMarks } from "../state/words";
 import { showError } from "./actions";
 import { EmojiImage } from "./emoji";
+import { foldedPart } from "./fold";
 import { maxPageCost, parsingCost } from "./limits";
 import { type Markup, type Reference, type Syntax, toHtml } from "./markup";
 import { candidatesIn } from "./references";
@@ -80,6 +82,13 @@ function decorateCode(pre: HTMLElement) {
   if (lines > maxExpandedLines) block.append(expandButton(lines));
 }
 
+/** Applies limitMarks to parsed HTML, whose source can also spell a mark as an entity. */
+export function limitMarksIn(root: Node) {
+  const walker = document.createTreeWalker(root, NodeFilter.SHOW_TEXT);
+  for (let node = walker.nextNode(); node; node = walker.nextNode())
+    node.nodeValue = limitMarks(node.nodeValue ?? "");
+}
+
 /** Adds buttons and colors to the code blocks in sanitized HTML. */
 export function decorateCodeBlocks(root: DocumentFragment) {
   root.querySelectorAll("pre").forEach(decorateCode);
@@ -109,6 +118,7 @@ function render({ html, found }: Markup, onPerson: (pubkey: string) => void, slo
     RETURN_DOM_FRAGMENT: true,
   });
   if (!fragment) return new DocumentFragment();
+  limitMarksIn(fragment);
   for (const block of fragment.children) {
     block.setAttribute("dir", block.tagName === "PRE" ? "ltr" : "auto");
     block.toggleAttribute("data-rtl", rightToLeft.test(block.textContent));
@@ -148,6 +158,8 @@ interface MarkdownProps {
   /** In order of precedence. */
   references?: Reference[];
   syntax?: Syntax;
+  /** Shows only the start of a long text, until the reader asks for more. */
+  fold?: boolean;
   /** Called when a mention is clicked. */
   onPerson?(pubkey: string): void;
   /** Called with the container whenever it has new elements. */
@@ -155,10 +167,19 @@ interface MarkdownProps {
 }
 
 /** Renders untrusted Markdown. Only this and repositories/documentDom.ts may turn user input into HTML. */
-export function Markdown({ text, references = [], syntax = "markdown", onPerson, onRender }: MarkdownProps) {
+export function Markdown({
+  text,
+  references = [],
+  syntax = "markdown",
+  fold,
+  onPerson,
+  onRender,
+}: MarkdownProps) {
   const container = useRef<HTMLDivElement>(null);
   const json = JSON.stringify(candidatesIn(text, references)); // compared by value
   const [slots, setSlots] = useState(noSlots);
+  const [isLong, setIsLong] = useState(false);
+  const [expanded, setExpanded] = useState(false);
   const openPerson = useEffectEvent((pubkey: string) => onPerson?.(pubkey));
   const rendered = useEffectEvent(() => container.current && onRender?.(container.current));
   useLayoutEffect(() => {
@@ -167,7 +188,11 @@ export function Markdown({ text, references = [], syntax = "markdown", onPerson,
     const show = (markup: Markup | null) => {
       if (!markup) return;
       const found: Slot[] = [];
-      container.current?.replaceChildren(render(markup, openPerson, found));
+      const fragment = render(markup, openPerson, found);
+      const rest = fold ? foldedPart(fragment) : undefined;
+      if (!expanded) rest?.deleteContents();
+      setIsLong(Boolean(rest));
+      container.current?.replaceChildren(fragment);
       setSlots(found.length > 0 ? found : noSlots);
       rendered();
       shown = true;
@@ -175,10 +200,20 @@ export function Markdown({ text, references = [], syntax = "markdown", onPerson,
     const cancel = parsingCost(text) > maxPageCost ? parseInWorker(job, show) : undefined;
     if (!shown) show(toHtml(text, job.references, syntax));
     return cancel;
-  }, [text, json, syntax]);
+  }, [text, json, syntax, fold, expanded]);
   return (
     <>
       <div ref={container} className="markdown" />
+      {isLong && (
+        <button
+          type="button"
+          className="show-more"
+          aria-expanded={expanded}
+          onClick={() => setExpanded(!expanded)}
+        >
+          {expanded ? "Show less" : "Show more"}
+        </button>
+      )}
       {slots.map(({ element, ...emoji }, index) => createPortal(<EmojiImage {...emoji} />, element, index))}
     </>
   );
@@ -188,7 +223,10 @@ export function Markdown({ text, references = [], syntax = "markdown", onPerson,
 export function SourceCode({ text, language }: { text: string; language: string }) {
   const container = useRef<HTMLSpanElement>(null);
   useLayoutEffect(() => {
-    const code = create("code", { className: `language-${language.replace(/\W/g, "")}`, textContent: text });
+    const code = create("code", {
+      className: `language-${language.replace(/\W/g, "")}`,
+      textContent: limitMarks(text),
+    });
     container.current?.replaceChildren(code);
     if (text.length <= maxHighlightedLength) void highlight([code]);
   }, [text, language]);

@@ -76,10 +76,13 @@ export function describeError(error: unknown): string {
   return (code && explanations[code]) ?? capitalize(message);
 }
 
-/** Writes invisible and reordering characters as escapes, so that a text cannot hide any part of itself. */
+/**
+ * Writes invisible and reordering characters as escapes, so that a text cannot hide any part of itself. It
+ * does the same to the marks of a letter after the 30th, which are slow to lay out.
+ */
 export const showInvisible = (text: string) =>
   text.replace(
-    /(?![\n\t ])[\p{Cc}\p{Cf}\p{DI}\p{Z}\u2800]/gu,
+    /(?![\n\t ])[\p{Cc}\p{Cf}\p{DI}\p{Z}\u2800]|\p{M}(?<=\p{M}{31})/gu,
     (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,
   );
 

@@ -19,6 +19,7 @@ import { Link, useLocation } from "wouter";
 import { useOpenReportCount } from "../admin/openReports";
 import { useAttentionCount } from "../state/attention";
 import { useChannels } from "../state/channels";
+import { useUnsentCounts } from "../state/outbox";
 import { isManager, useIsGuest, useMyRole } from "../state/people";
 import { useDueCount } from "../state/saved";
 import { NavBadge, NavItem, useCloseDrawer } from "../ui/layout";
@@ -43,6 +44,7 @@ export function SearchLink() {
 export function Destinations() {
   const isAdmin = isManager(useMyRole());
   const attention = useAttentionCount();
+  const unsent = useUnsentCounts().overdue;
   const due = useDueCount();
   const closeDrawer = useCloseDrawer();
   const jump = () => {
@@ -61,6 +63,7 @@ export function Destinations() {
         </Text>
       </UnstyledButton>
       <NavItem to="/inbox" icon={<Inbox />} label="Inbox">
+        {unsent > 0 && <Text span size="xs" c="var(--accent)">{`${unsent} unsent`}</Text>}
         <NavBadge count={attention} label="new" />
       </NavItem>
       <MoreMenu isAdmin={isAdmin} />

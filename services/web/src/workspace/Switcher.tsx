@@ -5,7 +5,6 @@ import { type KeyboardEvent, type ReactNode, useId, useState } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { ChannelIcon } from "../chat/ChannelLabel";
 import { openConversationWith } from "../chat/channelDialogs";
-import { me } from "../relay/session";
 import { attentionIn, useAttentionScopes } from "../state/attention";
 import { type Channel, channelPath, useChannelSearch, useChannels } from "../state/channels";
 import { profileOf, useDirectory, useIsGuest, useProfiles } from "../state/people";
@@ -47,7 +46,7 @@ function useOptions(query: string): Option[] {
   const [urgent] = useState(useAttentionScopes((scopes) => scopes.filter((scope) => attentionIn(scope) > 0)));
   const rank = ({ id, archived, joined }: Channel) =>
     2 * Number(archived) + Number(!joined) - Number(urgent.some(({ channel }) => channel === id));
-  const known = new Set([me(), ...joined.flatMap(({ peers }) => (peers.length === 1 ? peers : []))]);
+  const known = new Set(joined.flatMap(({ peers }) => (peers.length === 1 ? peers : [])));
   const strangers = isGuest ? [] : people.filter(({ pubkey }) => !known.has(pubkey));
   return [
     ...all.toSorted((a, b) => rank(a) - rank(b)).map(channelOption),

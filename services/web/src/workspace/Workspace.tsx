@@ -8,10 +8,12 @@ import { CompanyButton } from "../account/CompanySignIn";
 import { fillProfile, useSignInInfo } from "../account/company";
 import { LostKeyButton, NamesakeNotice } from "../account/LostKey";
 import { ChannelView } from "../chat/ChannelView";
+import { UnsentNotice } from "../chat/Delivery";
 import { Permalink } from "../chat/Permalink";
 import { HuddleBar } from "../huddle";
 import { Alerts, queueAlert } from "../inbox/Alerts";
 import { syncNotifications } from "../notifications";
+import { NotificationOffer } from "../notifications/Offer";
 import { freeImages } from "../relay/blobs";
 import { isClockError } from "../relay/clock";
 import { codeOf } from "../relay/errors";
@@ -50,6 +52,7 @@ const Browse = lazy(() => import("./Browse"));
 const Emoji = lazy(() => import("./Emoji"));
 const Saved = lazy(() => import("../saved/Saved"));
 const Inbox = lazy(() => import("../inbox/Inbox"));
+const Unsent = lazy(() => import("../inbox/Unsent"));
 const People = lazy(() => import("./People"));
 const Canvas = lazy(() => import("../canvas/Canvas"));
 const Search = lazy(() => import("../chat/Search"));
@@ -118,6 +121,10 @@ function Screens({ channels }: { channels: Channel[] }) {
           </Boundary>
           <Boundary fallback={null}>
             <ConnectionNotice />
+          </Boundary>
+          <Boundary fallback={null}>
+            <UnsentNotice />
+            <NotificationOffer />
           </Boundary>
           <HuddleBar />
           <Boundary fallback={null}>
@@ -200,6 +207,9 @@ function NoAccess({ reason }: { reason: unknown }) {
       <Button variant="default" onClick={confirmSignOut}>
         Sign out
       </Button>
+      <Boundary fallback={null}>
+        <Unsent />
+      </Boundary>
     </Welcome>
   );
 }

@@ -1,0 +1,159 @@
+// What people bring along from other chat apps.
+
+import { expect } from "@playwright/test";
+import { neventEncode } from "nostr-tools/nip19";
+import { Kind } from "../src/relay/events";
+import { check } from "./check";
+import { act, button, chooseFromMenu, composer, link, message, openAs, say, test } from "./fixtures";
+
+const general = { h: "general" };
+
+test.beforeEach(({ owner }) => owner.publish(Kind.CreateChannel, { ...general, name: "general" }));
+
+test("a first name gets a warning that outlasts Enter", async ({ owner, newPage }) => {
+  await owner.addMember("Dana Reyes");
+  const page = await openAs(await newPage(), owner);
+  await say(page, "@Dana please");
+  await expect(message(page, "please")).toBeVisible();
+  await check(page, "first-name", "Did you mean @Dana Reyes?");
+});
+
+test("a command is not posted without a question", async ({ owner, newPage }) => {
+  const page = await openAs(await newPage(), owner);
+  await say(page, "/remind me to call the lawyer");
+  await page.keyboard.press("Enter");
+  await check(page, "command", "no commands such as /remind");
+  await expect(message(page, "lawyer")).toBeHidden();
+  await button(page, "Send as a message").click();
+  await expect(message(page, "lawyer")).toBeVisible();
+});
+
+test("the first mention offers notifications, once", async ({ owner, newPage }) => {
+  const ben = await owner.addMember("Ben");
+  const page = await openAs(await newPage(), owner);
+  await link(page, "Inbox").click();
+  await expect(page.getByText("You are all caught up")).toBeVisible();
+  await expect(button(page, "Notify me")).toBeHidden();
+  await ben.publish(Kind.Chat, { ...general, p: owner.pubkey }, "ping");
+  await check(page, "notification-offer", "Get a notification");
+  await button(page, "No, thanks").click();
+  await page.reload();
+  await expect(page).toHaveTitle(/^\(1\)/);
+  await expect(button(page, "Notify me")).toBeHidden();
+});
+
+test("search finds a conversation by its person, and names what it does not know", async ({
+  owner,
+  newPage,
+}) => {
+  const ben = await owner.addMember("Ben Ortiz");
+  await ben.publish(Kind.OpenConversation, { p: owner.pubkey });
+  await ben.publish(Kind.Chat, general, "public invoices");
+  const page = await openAs(await newPage(), owner);
+  await link(page, "Ben Ortiz").click();
+  await expect(page.getByPlaceholder("Message Ben Ortiz")).toBeVisible();
+  await say(page, "private invoices");
+  await expect(page.getByText("Sending…")).toBeHidden();
+  await link(page, "Search").click();
+  const search = page.getByRole("searchbox");
+  await search.fill("in:@Ben invoices");
+  await expect(page.locator("a.card")).toHaveText([/private invoices/]);
+  await page.locator("a.card").click();
+  await chooseFromMenu(button(page, "Channel menu"), "Search here");
+  await expect(search).toBeFocused();
+  await page.keyboard.type("invoices");
+  await expect(search).toHaveValue('in:"@Ben Ortiz" invoices');
+  await expect(page.locator("a.card")).toHaveText([/private invoices/]);
+  await search.fill("invoices in:genral");
+  await expect(page.getByText("no channel named genral")).toBeVisible();
+  await search.fill("invoices from:Ortiz");
+  await expect(page.getByText("Nobody here is named Ortiz")).toBeVisible();
+  await search.fill("invoices during:march");
+  await check(page, "search-operator", "does not understand during:march");
+});
+
+test("a pasted log is folded", async ({ owner, newPage }) => {
+  const page = await openAs(await newPage(), owner);
+  await owner.publish(
+    Kind.Chat,
+    { ...general, syntax: "chat" },
+    Array.from({ length: 400 }, (_, i) => `request ${i} failed`).join("\n"),
+  );
+  const log = message(page, "request 0");
+  await check(page, "folded", "Show more");
+  expect((await log.boundingBox())?.height).toBeLessThan(600);
+  await button(log, "Show more").click();
+  await expect(log).toContainText("request 399");
+});
+
+test("thousands of marks on one letter are not drawn", async ({ owner, newPage }) => {
+  for (const mark of ["\u0301", "&#769;"]) await owner.publish(Kind.Chat, general, `a${mark.repeat(8000)}`);
+  const page = await openAs(await newPage(), owner);
+  await expect(page.locator("article .markdown")).toHaveText(Array(2).fill(`a${"\u0301".repeat(30)}`));
+});
+
+test("pasted text keeps the addresses of its links", async ({ owner, newPage }) => {
+  const page = await openAs(await newPage(), owner);
+  const paste = (rest: string) =>
+    composer(page).evaluate((input, rest) => {
+      const clipboardData = new DataTransfer();
+      clipboardData.setData("text/plain", `Read the plan${rest}`);
+      clipboardData.setData(
+        "text/html",
+        '<style>p {}</style><p style="top: 0">Read <a href="https://a.example/">the <b>plan</b></a>',
+      );
+      input.dispatchEvent(new ClipboardEvent("paste", { bubbles: true, cancelable: true, clipboardData }));
+    }, rest);
+  for (const rest of ["", "\nmore".repeat(400)]) {
+    await composer(page).clear();
+    await paste(rest);
+    await expect(composer(page)).toHaveValue(`Read [the plan](https://a.example/)${rest}`);
+    await expect(button(page, "Send")).toBeEnabled();
+  }
+});
+
+test("an edit removes and adds files", async ({ owner, newPage }) => {
+  await owner.publish(Kind.Chat, { ...general, imeta: await owner.upload("old.txt", "old") }, "Minutes");
+  const page = await openAs(await newPage(), owner);
+  const row = message(page, "Minutes");
+  await act(row, "Edit");
+  await button(row, "Remove old.txt").click();
+  await check(page, "edit-files", "A removed file stays");
+  await button(row, "Save").click();
+  await expect(row).toContainText("(edited)");
+  await expect(row.locator(".file")).toHaveCount(0);
+  await act(row, "Edit");
+  await row
+    .locator("input[type=file]")
+    .setInputFiles({ name: "new.txt", mimeType: "", buffer: Buffer.from("new") });
+  await expect(button(row, "Remove new.txt")).toBeVisible();
+  await button(row, "Save").click();
+  await expect(row.locator(".file")).toHaveText([/new\.txt/]);
+});
+
+test("a PDF opens in the browser's viewer", async ({ owner, newPage }) => {
+  const page = await openAs(await newPage(), owner);
+  test.skip(!(await page.evaluate(() => navigator.pdfViewerEnabled)), "this browser has no viewer");
+  await owner.publish(Kind.Chat, { ...general, imeta: await owner.upload("plan.pdf", await page.pdf()) });
+  const [tab] = await Promise.all([page.waitForEvent("popup"), button(page, "View plan.pdf").click()]);
+  await tab.waitForURL(/^blob:/);
+  expect(await tab.evaluate(() => document.contentType)).toBe("application/pdf");
+});
+
+test("another app's reply quotes its message, if the reader may see that", async ({ owner, newPage }) => {
+  const ben = await owner.addMember("Ben");
+  await ben.publish(Kind.CreateChannel, { h: "secret", name: "secret", private: [] });
+  const reply = (id: string, text: string) =>
+    ben.publish(Kind.Chat, { ...general, q: id }, `nostr:${neventEncode({ id })}\n\n${text}`);
+  const e = await owner.publish(Kind.Chat, general, "Lunch at noon?");
+  await reply(e, "Gladly");
+  await reply(await ben.publish(Kind.Chat, { h: "secret" }, "salaries"), "Too low");
+  const page = await openAs(await newPage(), owner);
+  await expect(link(message(page, "Gladly"), "Lunch at noon?")).toBeVisible();
+  await check(page, "quote", "The quoted message is not available");
+  await expect(page.getByRole("log")).not.toContainText(/nostr:|salaries/);
+  await owner.publish(Kind.MessageEdit, { ...general, e }, "Lunch at one?");
+  await expect(message(page, "Gladly")).toContainText("Lunch at one?");
+  await owner.publish(Kind.Deletion, { ...general, e });
+  await expect(message(page, "Gladly")).toContainText("not available");
+});

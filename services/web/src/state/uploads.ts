@@ -1,0 +1,80 @@
+// This tab's unfinished uploads. They continue on every screen.
+
+import { create } from "zustand";
+import { type Attachment, upload } from "../relay/media";
+
+/** The draft, edit or unsent message that waits for a file. */
+interface Receiver {
+  id: string;
+  onUploaded(file: Attachment): void;
+  /** Without it, a failed transfer stays listed with its error. */
+  onFailed?(file: File, error: unknown): void;
+}
+
+export interface Transfer {
+  id: number;
+  receiver: Receiver;
+  file: File;
+  /** From 0 to 1. */
+  progress: number;
+  error?: unknown;
+  controller: AbortController;
+  warn(text: string): void;
+}
+
+export const useTransfers = create<Transfer[]>(() => []);
+let lastId = 0;
+
+/** Returns the transfers of the receiver with an ID. */
+export const transfersOf = (id: string, all = useTransfers.getState()) =>
+  all.filter(({ receiver }) => receiver.id === id);
+
+function change({ id }: Transfer, fields: Partial<Transfer>) {
+  useTransfers.setState(
+    (all) => all.map((other) => (other.id === id ? { ...other, ...fields } : other)),
+    true,
+  );
+}
+
+/** Removes a transfer from the list, and aborts it if it is running. */
+export function endTransfer({ id, controller }: Transfer) {
+  controller.abort();
+  useTransfers.setState((all) => all.filter((other) => other.id !== id), true);
+}
+
+async function run(transfer: Transfer) {
+  const { id, file, warn, controller } = transfer;
+  const onProgress = (progress: number) => change(transfer, { progress });
+  const [result] = await Promise.allSettled([upload(file, { warn, onProgress, signal: controller.signal })]);
+  // The transfer may have been handed over or canceled in the meantime.
+  const receiver = useTransfers.getState().find((other) => other.id === id)?.receiver;
+  if (result.status === "rejected" && !receiver?.onFailed) return change(transfer, { error: result.reason });
+  endTransfer(transfer);
+  if (result.status === "rejected") receiver?.onFailed?.(file, result.reason);
+  else receiver?.onUploaded(result.value);
+}
+
+/** Runs new or failed transfers one at a time, which keeps the order of the files. */
+export async function runTransfers(transfers: Transfer[]) {
+  for (const transfer of transfers) change(transfer, { error: undefined, progress: 0 });
+  for (const transfer of transfers) await run(transfer).catch(console.warn);
+}
+
+/** Uploads files. warn is called for each photo or video whose metadata could not be removed. */
+export function startTransfers(files: File[], receiver: Receiver, warn: Transfer["warn"]) {
+  const added = files.map((file) => ({
+    id: ++lastId,
+    receiver,
+    file,
+    progress: 0,
+    controller: new AbortController(),
+    warn,
+  }));
+  useTransfers.setState((all) => [...all, ...added], true);
+  void runTransfers(added);
+}
+
+/** Gives the transfers of the receiver with an ID to another receiver. */
+export function handOver(id: string, receiver: Receiver) {
+  for (const transfer of transfersOf(id)) change(transfer, { receiver });
+}
