@@ -50,6 +50,7 @@ func TestChannelMembers_HaveOneWriter(t *testing.T) {
 	}
 	require.ElementsMatch(t, []string{
 		"services/ingest/internal/chat/channel/roster.go",
+		"services/ingest/internal/chat/channel/roster_hidden.go",
 		"services/apiary/internal/importer/buzz/schema.go", // names Buzz's table, which it only reads
 		"pkg/model/access/sql.go",                          // builds only queries
 		"pkg/model/schema/tables.go",                       // serves to copy or delete a whole community

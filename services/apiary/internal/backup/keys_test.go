@@ -102,12 +102,16 @@ func TestRestore_KeepsTheStatesOfKeys(t *testing.T) {
 }
 
 func TestRestore_NamesAnEscrowSecretThatTheRelayLacks(t *testing.T) {
-	source := newSource(t)
-	source.addPeople()
+	var archive []byte
+	t.Run("source", func(t *testing.T) { // has its own database
+		source := newSource(t)
+		source.addPeople()
+		archive = source.backup("")
+	})
 	target := newRelay(t, pgtest.URL(t))
 	target.rotateTo("old", "new")
 	var warnings strings.Builder
 	target.Warnf = func(format string, args ...any) { fmt.Fprintf(&warnings, format, args...) }
-	require.NoError(t, target.restore(source.backup("")))
+	require.NoError(t, target.restore(archive))
 	require.Contains(t, warnings.String(), "to --ingest.escrow-secret, after the current one")
 }

@@ -36,5 +36,6 @@ func TestPublishOutdated_PostsEachNoticeOnce(t *testing.T) {
 	err = f.Admin.QueryRow(t.Context(), `SELECT encode(id, 'hex') FROM ingest.events WHERE kind = 9 LIMIT 1`).Scan(&id)
 	require.NoError(t, err)
 	f.manage(nostr.KindDeleteEvent, nostrtest.Tag("e", id))
+	f.EmptyTrash()
 	require.Equal(t, 1, f.Count(count, []byte(want)))
 }

@@ -22,7 +22,7 @@ func TestArchive_AllowsOnlyCleanupAndRevocation(t *testing.T) {
 
 	h.MustAccept(h.ValidatedEvent("bob", storetest.Deletion(storetest.E(own))...))
 	h.mustSend("alice", nostr.KindDeleteEvent, storetest.E(abusive))
-	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.events WHERE kind = 9`))
+	require.Zero(t, h.Count(`SELECT count(*) FROM workflow.live_events WHERE kind = 9`))
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"), tag("role", "guest"))
 	h.mustSend("alice", nostr.KindRemoveUser, storetest.P("carol"))
 	h.mustSend("dave", nostr.KindLeaveRequest)

@@ -30,7 +30,7 @@ func TestDeleteEvent_ErasesAndBlocksTarget(t *testing.T) {
 		nostrtest.Tag("e", stateEvent(h.Fixture, "hall", nostr.KindChannelMetadata).ID.String()))
 	h.mustSend("bob", nostr.KindDeleteEvent, e(own))
 	h.mustSend("alice", nostr.KindDeleteEvent, e(others))
-	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.events WHERE kind = 9`))
+	require.Zero(t, h.Count(`SELECT count(*) FROM workflow.live_events WHERE kind = 9`))
 	require.Equal(t, policy.Deleted, h.Submit(own))
 	require.Equal(t, policy.BannedEvent, h.Submit(others))
 	h.mustReject("target event not found or not yours to delete", "alice", nostr.KindDeleteEvent, e(own))

@@ -12,7 +12,7 @@ const maxExemptBytes = 4 << 10
 
 // StorageFull rejects new content in a community that has reached its event-size quota.
 var StorageFull = Restricted(
-	"the community has reached its storage quota; delete channels, or ask the operator to raise event-size").
+	"the community has reached its storage quota; ask the operator to free space or to raise event-size").
 	WithCode(errcode.LimitReached)
 
 // AuthorizeEmitted applies the storage quota to an event of the given size that the relay emits for a request with
