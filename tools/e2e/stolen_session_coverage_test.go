@@ -35,6 +35,7 @@ var notAttacks = map[string][]string{
 		"DELETE /api/groups/{handle}", "DELETE /api/groups/{handle}/channels/{channel}", "PUT /scim/v2/{path...}",
 		"PATCH /scim/v2/{path...}", "DELETE /api/transfers/{pubkey}", "DELETE /api/invites/{id}",
 		"PUT /api/sign-in/provider", "POST /api/sign-in/test/start", "POST /api/sign-in/test/finish",
+		"DELETE /api/channels/{channel}/invites/{id}",
 	},
 	"it makes or ends a credential": {
 		"9037", "POST /api/agents/{agent}/token", "PUT /api/delegations/{type}/{id}", "POST /oauth/register",

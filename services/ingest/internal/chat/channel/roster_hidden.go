@@ -13,12 +13,13 @@ const memberColumns = `community_id, channel_id, pubkey, role, added_at, added_b
 
 // sqlHideMembers also ends the channel's invites. An owner who has outlasted their group no longer depends on it.
 var sqlHideMembers = stmt.Exec2[tenant.ID, int64](`
-WITH invites AS (DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2),
+WITH codes AS (DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2),
+invites AS (`+withdrawFromInvites("$1", "SELECT $2::bigint")+`),
 members AS (DELETE FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2 RETURNING *)
 INSERT INTO ingest.hidden_members (`+memberColumns+`)
 SELECT community_id, channel_id, pubkey, role, added_at, added_by,
     from_group AND EXISTS (SELECT FROM ingest.group_grants_by_key($1, $2, m.pubkey))
-FROM members m`, stmt.Uses("channel_invites_pkey", "channel_members_pkey"))
+FROM members m`, stmt.Uses("channel_invites_pkey", "channel_members_pkey"), stmt.ScansCommunity("invites"))
 
 // sqlShowMembers omits those who have left the group that added them, and the agents that they brought. It asks the
 // groups themselves, because the job that follows them can be behind.
