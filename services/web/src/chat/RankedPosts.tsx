@@ -5,6 +5,7 @@ import useSWR from "swr";
 import { Link } from "wouter";
 import { type Event, Kind, tagValue, threadSummaryKind } from "../relay/events";
 import { api } from "../relay/http";
+import type { ThreadSummary } from "../relay/schema";
 import { subscribe } from "../relay/socket";
 import { type Channel, channelPath } from "../state/channels";
 import { type Order, type RankedPost, rankPosts } from "../state/ranking";
@@ -32,6 +33,7 @@ const liveKinds = [
 /** Loads the newest pages of posts, with all that is needed to rank them. */
 async function fetchPosts(channel: string, pages: number) {
   const events: Event[] = [];
+  const threads: ThreadSummary[] = [];
   let before: string | undefined;
   let hasOlder = true;
   for (let count = 0; hasOlder && count < pages; count++) {
@@ -40,10 +42,11 @@ async function fetchPosts(channel: string, pages: number) {
     });
     const ids = page.messages.map(({ id }) => id);
     events.push(...page.messages, ...page.related, ...(await fetchVotes(channel, ids)));
-    before = ids[0];
+    threads.push(...page.threads);
+    before = page.placeholders.find(({ index }) => index === 0)?.id ?? ids[0];
     hasOlder = page.has_older;
   }
-  return { events, hasOlder };
+  return { events, threads, hasOlder };
 }
 
 function usePosts(channel: string, pages: number, order: Order) {
@@ -64,7 +67,10 @@ function usePosts(channel: string, pages: number, order: Order) {
     });
     return () => void close();
   }, [channel, mutate, isFull]);
-  const posts = useMemo(() => rankPosts([...(data?.events ?? []), ...live], order), [data, live, order]);
+  const posts = useMemo(
+    () => rankPosts([...(data?.events ?? []), ...live], data?.threads ?? [], order),
+    [data, live, order],
+  );
   return { result, posts };
 }
 

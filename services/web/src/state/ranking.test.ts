@@ -20,7 +20,7 @@ const vote = (pubkey: string, target: string, content: string, created_at = 5) =
     tags: about(target),
   });
 const ranked = (order: Order, ...events: Event[]) =>
-  rankPosts([...posts, ...events], order).map(({ post }) => post.id);
+  rankPosts([...posts, ...events], [], order).map(({ post }) => post.id);
 
 test("a reply moves its post to the top of the activity", () => {
   const content = JSON.stringify({ descendant_count: 1, last_reply_at: 9 });
