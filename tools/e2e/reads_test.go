@@ -31,6 +31,8 @@ var readCases = []testCase{
 	{"read positions end with their subject", testReadLifetime},
 	{"history pages in arrival order", testArrivalHistory},
 	{"every client reads one order", testOneHistoryOrder},
+	{"a thread keeps its place", testPlaceholders},
+	{"a changed summary is newer", testSummaryVersions},
 	{"invalid read requests are rejected", testInvalidReads},
 }
 

@@ -1,0 +1,139 @@
+package e2e_test
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/tools/e2e"
+)
+
+func (f *readFixture) exec(sql string, args ...any) {
+	f.Helper()
+	db := f.database()
+	defer db.Close(f.Context())
+	_, err := db.Exec(f.Context(), sql, args...)
+	require.NoError(f, err)
+}
+
+func (f *readFixture) idsIn(page sdk.Messages, err error) (ids []nostr.ID) {
+	f.Helper()
+	require.NoError(f, err)
+	for _, m := range page.Messages {
+		ids = append(ids, m.ID)
+	}
+	return ids
+}
+
+func testPlaceholders(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	for cause, remove := range map[string]func(f *readFixture, author *e2e.Client, root *nostr.Event){
+		"deletion": func(f *readFixture, author *e2e.Client, root *nostr.Event) {
+			f.mustPublish(author, nostr.KindDeletion, eTag(root))
+		},
+		"removal": func(f *readFixture, _ *e2e.Client, root *nostr.Event) {
+			f.mustPublish(f.owner, nostr.KindDeleteEvent, eTag(root))
+		},
+		"erasure": func(_ *readFixture, author *e2e.Client, _ *nostr.Event) {
+			author.MustPublish(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS"))
+		},
+		"expiry": func(f *readFixture, _ *e2e.Client, root *nostr.Event) {
+			f.exec(`UPDATE ingest.events SET expires_at = created_at - 1 WHERE id = $1`, root.ID[:])
+		},
+		"sweep": func(f *readFixture, _ *e2e.Client, root *nostr.Event) {
+			f.exec(`DELETE FROM ingest.events WHERE id = $1`, root.ID[:])
+		},
+	} {
+		t.Run(cause, func(t *testing.T) {
+			ctx := t.Context()
+			f := newReadFixture(t, c)
+			author := e2e.Dial(t, c.Gateway(0), user(t, "author"))
+			before := f.say()
+			root := f.post(author)
+			after := f.say()
+			answer := f.say(replyTo(root))
+			remove(f, author, root)
+
+			page, err := f.sam.History(ctx, f.id, sdk.Page{Limit: 2})
+			require.Equal(t, []nostr.ID{root.ID, after.ID}, f.idsIn(page, err))
+			require.Equal(t, 1, page.Messages[0].Replies)
+			require.Zero(t, page.Messages[0].Author)
+			require.Equal(t, []nostr.ID{before.ID}, f.idsIn(f.sam.History(ctx, f.id, sdk.Page{Limit: 1, Before: page.Older})))
+			require.Equal(t, []nostr.ID{answer.ID}, f.idsIn(f.sam.Thread(ctx, root.ID, sdk.Page{Limit: 9})))
+
+			f.mustPublish(f.owner, nostr.KindDeletion, eTag(answer))
+			require.Equal(t, []nostr.ID{before.ID, after.ID}, f.idsIn(f.sam.History(ctx, f.id, sdk.Page{Limit: 2})))
+			_, err = f.sam.Timeline(ctx, api.HistoryRequest{Timeline: f.top, Around: root.ID})
+			require.ErrorIs(t, err, sdk.ErrNotFound)
+		})
+	}
+}
+
+// A client keeps the summary with the highest created_at, whether it came live or in a window.
+func testSummaryVersions(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	f := newReadFixture(t, c)
+	var versions []sdk.Event
+	read := func() sdk.Event {
+		t.Helper()
+		status, body := e2e.Post(t, c.Gateway(0), "localhost", user(t, "sam"), "/query",
+			`[{"kinds":[9],"#h":["`+f.id+`"],"limit":9,"top_level":true,"include_summaries":true}]`)
+		require.Equal(t, http.StatusOK, status, body)
+		var events []sdk.Event // decoding verifies the signatures
+		require.NoError(t, json.Unmarshal([]byte(body), &events))
+		summary := events[len(events)-2]
+		require.Equal(t, nostr.KindThreadSummary, summary.Kind)
+		return summary
+	}
+	requireNewer := func() sdk.Event {
+		t.Helper()
+		summary := read()
+		for _, older := range versions {
+			require.Greater(t, summary.CreatedAt, older.CreatedAt)
+		}
+		versions = append(versions, summary)
+		return summary
+	}
+	root := f.say()
+	f.say(replyTo(root))
+	f.exec(`UPDATE ingest.reply_counts SET summary_at = 1000 WHERE id = $1`, root.ID[:])
+	first := requireNewer()
+	require.EqualValues(t, 1000, first.CreatedAt, "an unchanged summary must be the same event at any time")
+	require.Equal(t, first, read())
+
+	live := f.socket.SubscribeRaw(`{"kinds":[39005],"#h":["` + f.id + `"],"limit":0}`)
+	second := f.post(f.socket, replyTo(root))
+	require.Equal(t, live.Next().ID, requireNewer().ID)
+	f.exec(`UPDATE ingest.replies SET expires_at = 1 WHERE id = $1`, second.ID[:])
+	require.Equal(t, first.Content, requireNewer().Content)
+	third := f.say(replyTo(root))
+	require.Equal(t, live.Next().ID, requireNewer().ID)
+	f.mustPublish(f.owner, nostr.KindDeletion, eTag(third))
+	require.Equal(t, first.Content, requireNewer().Content)
+}
+
+func TestPages_NeedNoIngest(t *testing.T) {
+	t.Parallel()
+	c := e2e.New(t)
+	f := newReadFixture(t, c)
+	root := f.say(f.toSam())
+	reply := f.say(replyTo(root))
+	for _, name := range c.Nodes() {
+		if strings.HasPrefix(name, "ingest") {
+			c.Kill(t, name)
+		}
+	}
+	page, err := f.sam.Timeline(t.Context(), api.HistoryRequest{Timeline: f.top})
+	require.NoError(t, err)
+	require.Len(t, page.Messages, 2)
+	require.Equal(t, []nostr.ID{root.ID, reply.ID}, f.idsIn(f.sam.Thread(t.Context(), root.ID, sdk.Page{Limit: 9})))
+	f.requireUnread(f.unread(f.top, root), f.unread(f.thread(root), reply))
+	require.Len(t, f.socket.Query(f.chat()), 3)
+}
