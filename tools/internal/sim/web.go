@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 var (
 	// MessageKinds are the kinds that can mention a person.
 	MessageKinds = []int{9, 40002, 40008, 45001, 45003}
-	rowKinds     = append(slices.Clone(MessageKinds), 46010)
+	rowKinds     = append(slices.Clone(MessageKinds), 46010, 48100)
 	liveKinds    = append(slices.Clone(rowKinds), 7, 40003, 5, 9005, 40099, 39005, 46011, 46012, 46006, 46007,
 		48101, 48103)
 )
@@ -32,7 +33,7 @@ func PageKinds(thread bool) (kinds []nostr.Kind) {
 	if thread {
 		return kinds
 	}
-	return append(kinds, nostr.KindDeletion, nostr.KindDeleteEvent, nostr.KindMessageEdit, nostr.KindSystemMessage)
+	return append(kinds, nostr.KindMessageEdit, nostr.KindSystemMessage)
 }
 
 // PageSize is the number of rows in a full page of a channel or thread.
@@ -55,6 +56,8 @@ type Web struct {
 	subs []*Subscription
 	// activity follows the channel on screen.
 	activity atomic.Pointer[Subscription]
+	// known has a key for each person whom the app has looked up.
+	known sync.Map
 }
 
 // NewWeb returns a web app that has not started.
@@ -195,6 +198,10 @@ func (w *Web) listGroups(ctx context.Context) error {
 }
 
 func (w *Web) lookUp(ctx context.Context, keys []string) error {
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
+		_, isKnown := w.known.Load(key)
+		return isKnown
+	})
 	if len(keys) == 0 {
 		return nil
 	}
@@ -204,7 +211,13 @@ func (w *Web) lookUp(ctx context.Context, keys []string) error {
 			statuses(keys))
 	})
 	err := w.Call(ctx, http.MethodPost, api.LookUpNames.Route.Path(), map[string]any{"pubkeys": keys}, nil)
-	return cmp.Or(group.Wait(), err)
+	if err := cmp.Or(group.Wait(), err); err != nil {
+		return err
+	}
+	for _, key := range keys {
+		w.known.Store(key, true)
+	}
+	return nil
 }
 
 // PollMentions looks for mentions in the channels that the user has not joined, as the app does each minute.
@@ -218,7 +231,7 @@ func (w *Web) PollMentions(ctx context.Context, since time.Time) error {
 func (w *Web) Open(ctx context.Context, channel, thread string) (ids []string, err error) {
 	var group errgroup.Group
 	if thread == "" {
-		group.Go(func() error { return w.watchActivity(ctx, channel) })
+		group.Go(func() error { return w.WatchActivity(ctx, channel) })
 	}
 	ids, err = w.loadMessages(ctx, channel, thread, "")
 	return ids, cmp.Or(group.Wait(), err)
@@ -229,7 +242,7 @@ func (w *Web) ScrollBack(ctx context.Context, channel, before string) (ids []str
 	return w.loadMessages(ctx, channel, "", before)
 }
 
-// loadMessages loads a page of a channel or thread, and then its authors. Without before, it is the latest page.
+// loadMessages loads a page of a channel or thread, and its new authors. Without before, it is the latest page.
 func (w *Web) loadMessages(ctx context.Context, channel, thread, before string) (ids []string, err error) {
 	request := map[string]any{"channel": channel, "kinds": PageKinds(thread != ""), "limit": PageSize}
 	if before != "" {
@@ -238,7 +251,10 @@ func (w *Web) loadMessages(ctx context.Context, channel, thread, before string) 
 	if thread != "" {
 		request["thread"] = thread
 	}
-	var page struct{ Messages []struct{ ID, PubKey string } }
+	var page struct {
+		Messages     []struct{ ID, PubKey string }
+		Placeholders []api.Placeholder
+	}
 	if err := w.Call(ctx, http.MethodPost, api.GetHistory.Route.Path(), request, &page); err != nil {
 		return nil, err
 	}
@@ -247,12 +263,15 @@ func (w *Web) loadMessages(ctx context.Context, channel, thread, before string) 
 		ids = append(ids, m.ID)
 		authors = append(authors, m.PubKey)
 	}
+	for _, p := range page.Placeholders {
+		ids = slices.Insert(ids, p.Index, p.ID.String())
+	}
 	slices.Sort(authors)
 	return ids, w.lookUp(ctx, slices.Compact(authors))
 }
 
-// watchActivity follows the huddles, agents' progress and typing of a channel, in place of the previous one.
-func (w *Web) watchActivity(ctx context.Context, channel string) error {
+// WatchActivity follows the huddles, agents' progress and typing of a channel, in place of the previous one.
+func (w *Web) WatchActivity(ctx context.Context, channel string) error {
 	since := time.Now().Add(-24 * time.Hour).Unix()
 	kinds := []int{48100, 48101, 48102, 48103}
 	sub := &Subscription{Resumable: true, Filters: []Filter{

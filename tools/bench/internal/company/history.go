@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -45,7 +47,7 @@ type historyOptions struct {
 func (o *historyOptions) parse(args []string) error {
 	flags := flag.NewFlagSet("bench history", flag.ContinueOnError)
 	flags.StringVar(&o.bin, "bin", "bin", "directory of the binaries")
-	flags.StringVar(&o.from, "from", "", "directory of older binaries, which load the data and serve during its migration")
+	flags.StringVar(&o.from, "from", "", "directory of older binaries, which load the data")
 	flags.StringVar(&o.data, "data", "", "directory that keeps the data for later runs")
 	flags.IntVar(&o.events, "events", 0, "events in the old company, unless -data has one (default 3000000)")
 	flags.BoolVar(&o.reduced, "reduced", false, "use 40,000 events, and repeat less")
@@ -109,9 +111,9 @@ type ageResults struct {
 	*age
 	events int64
 	// bytes is by table and index.
-	bytes    map[string]int64
-	outcomes []outcome
-	upgrade  upgrade
+	bytes     map[string]int64
+	outcomes  []outcome
+	migration time.Duration
 	// phases is empty for the young company.
 	phases []phase
 }
@@ -136,18 +138,16 @@ func measureAge(ctx context.Context, o historyOptions, pg *postgres, a *age, out
 		return ageResults{}, err
 	}
 	defer func() { err = errors.Join(err, h.close(ctx)) }()
-	if o.from != "" {
-		h.bin = o.from
-		err = h.serve(ctx, h.meet, h.migrate)
-		h.bin = o.bin
+	if err := h.migrate(ctx); err != nil {
+		return ageResults{}, err
 	}
-	steps := []func(context.Context){h.meet, h.awaitUpgrade, h.weigh, h.readAll}
-	if err == nil && (a.Days < oldDays || o.hold == 0) {
+	steps := []func(context.Context){h.meet, h.clearScratch, h.weigh, h.readAll, h.readFlood}
+	if a.Days < oldDays || o.hold == 0 {
 		err = h.serve(ctx, steps...)
 		return h.ageResults, err
 	}
 	steps = append(steps, h.disturb)
-	if err == nil && saved && !o.destroy {
+	if saved && !o.destroy {
 		err = errors.Join(h.serve(ctx, steps...), h.close(ctx))
 		steps = []func(context.Context){h.meet}
 		if err == nil {
@@ -158,6 +158,18 @@ func measureAge(ctx context.Context, o historyOptions, pg *postgres, a *age, out
 		err = h.serve(ctx, append(steps, h.erase)...)
 	}
 	return h.ageResults, err
+}
+
+// migrate upgrades data that older binaries have loaded, while no server runs.
+func (h *ageRun) migrate(ctx context.Context) error {
+	start := time.Now()
+	//nolint:gosec // not user input
+	cmd := exec.CommandContext(ctx, filepath.Join(h.bin, "apiary"), "migrate", "up", "--postgres.url", h.db.url)
+	if output, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("migrate: %w\n%s", err, output)
+	}
+	h.migration = time.Since(start)
+	return nil
 }
 
 // open connects to the saved company, or to a new copy of it.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -74,15 +72,6 @@ type phase struct {
 	Pages probe  `json:"pages"`
 	// Rate is the number of searches or erased events per second.
 	Rate float64 `json:"per_second"`
-}
-
-// upgrade holds what users saw from the start of the migration until the indexes were complete.
-type upgrade struct {
-	// Migration and Background are in seconds. Migration is 0 unless older binaries served meanwhile.
-	Migration  float64 `json:"migration_seconds"`
-	Background float64 `json:"background_seconds"`
-	Posts      probe   `json:"posts"`
-	Searches   probe   `json:"searches"`
 }
 
 // post returns a request that posts in a channel that no other operation reads.
@@ -164,57 +153,4 @@ func (h *ageRun) erase(ctx context.Context) {
 	took := time.Since(start)
 	after := one[int64](ctx, h.run, sqlBotEvents, key[:])
 	p.Rate = float64(before-after) / took.Seconds()
-}
-
-// watchUpgrade posts and searches during work, and returns its duration in seconds.
-func (h *ageRun) watchUpgrade(ctx context.Context, work func()) float64 {
-	recent := searchOptions{recent: true}
-	searches := []read{
-		h.find(ctx, "rare word", recent, word(corpus.RareWord)),
-		h.find(ctx, "recent messages", recent, word("timeout")),
-		h.find(ctx, "quiet author", recent, from(corpus.Lurker)),
-		h.find(ctx, "abandoned channel", recent, word("the"), h.in(corpus.Abandoned)),
-	}
-	post := h.post(ctx)
-	var done atomic.Bool
-	var users sync.WaitGroup
-	users.Go(func() { h.upgrade.Posts.repeat(ctx, &done, probeInterval, post) })
-	users.Go(func() {
-		p := &h.upgrade.Searches
-		p.repeat(ctx, &done, 5*probeInterval, func(ctx context.Context) error {
-			op := searches[len(p.latencies)%len(searches)]
-			if err := op.try(ctx); err != nil {
-				return fmt.Errorf("%s: %w", op.name, err)
-			}
-			return nil
-		})
-	})
-	start := time.Now()
-	work()
-	took := time.Since(start)
-	done.Store(true)
-	users.Wait()
-	return took.Seconds()
-}
-
-// migrate changes the schema with the new binaries, while the older binaries serve.
-func (h *ageRun) migrate(ctx context.Context) {
-	h.upgrade.Migration = h.watchUpgrade(ctx, func() {
-		//nolint:gosec // not user input
-		cmd := exec.CommandContext(ctx, filepath.Join(h.flags.bin, "apiary"), "migrate", "up", "--postgres.url", h.db.url)
-		if output, err := cmd.CombinedOutput(); err != nil {
-			h.check(fmt.Errorf("migrate: %w\n%s", err, output))
-		}
-	})
-}
-
-// awaitUpgrade waits until the server has built the indexes that the data lacks.
-func (h *ageRun) awaitUpgrade(ctx context.Context) {
-	h.upgrade.Background = h.watchUpgrade(ctx, func() { h.check(h.db.awaitIndexes(ctx)) })
-	// The old company's upgrade takes longer. Its posts must go, so that both ages have the same recent traffic.
-	_, err := h.db.Exec(ctx, `
-DELETE FROM ingest.events e USING ingest.channels ch
-WHERE ch.h = $1 AND e.community_id = ch.community_id AND e.channel_id = ch.id AND e.kind = 9`,
-		h.Channels[corpus.Scratch].ID)
-	h.check(err)
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/tools/bench/internal/corpus"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
@@ -95,11 +94,7 @@ func (p *postgres) importState(ctx context.Context, bin string, c *corpus.Corpus
 	if err != nil {
 		return err
 	}
-	err = db.importEvents(ctx, server, c.State(), "--members", "--source-key", corpus.SourceKey().PubKey().String())
-	if err != nil {
-		return err
-	}
-	return db.awaitIndexes(ctx)
+	return db.importEvents(ctx, server, c.State(), "--members", "--source-key", corpus.SourceKey().PubKey().String())
 }
 
 func (p *postgres) loadAge(ctx context.Context, bin string, a *age, out io.Writer) (err error) {
@@ -169,17 +164,4 @@ func (db *database) importEvents(
 		return fmt.Errorf("the import rejected events: %.1000s", rejected)
 	}
 	return db.settle(ctx)
-}
-
-// sqlIndexing reports whether search is still rebuilding its index.
-const sqlIndexing = `SELECT EXISTS (SELECT FROM search.rebuilds)`
-
-func (db *database) awaitIndexes(ctx context.Context) error {
-	for {
-		var indexing bool
-		if err := db.QueryRow(ctx, sqlIndexing).Scan(&indexing); err != nil || !indexing {
-			return err
-		}
-		lifecycle.Sleep(ctx, 200*time.Millisecond)
-	}
 }

@@ -98,7 +98,7 @@ func (h *ageRun) webReads(ctx context.Context) []read {
 			err := app.Start(ctx)
 			return len(app.Channels), err
 		}),
-		counted("Web: open a channel, with its authors", 50, func(ctx context.Context) (int, error) {
+		counted("Web: open a channel", 50, func(ctx context.Context) (int, error) {
 			ids, err := c.Open(ctx, h.Channels[corpus.Everyone].ID, "")
 			return len(ids), err
 		}),

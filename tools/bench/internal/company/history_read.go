@@ -58,15 +58,6 @@ func (op read) fetch(ctx context.Context, around func(request func())) (got *res
 	return got, fmt.Errorf("still incomplete after %d requests", maxRequests)
 }
 
-// try makes the read, and checks its result.
-func (op read) try(ctx context.Context) error {
-	got, err := op.fetch(ctx, nil)
-	if err != nil {
-		return err
-	}
-	return op.check(got)
-}
-
 // counted returns a read whose result is a number of items, which must be at least least.
 func counted(name string, least int, do func(context.Context) (int, error)) read {
 	return read{

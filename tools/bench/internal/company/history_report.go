@@ -71,7 +71,7 @@ func (r *historyReport) print(out io.Writer) error {
 		}
 	}
 	storage, bytesPerEvent := r.storage()
-	tables := []*summary.Table{everyday, whole, r.colleague(), r.upgrade(), storage, summary.NewTable("FAILURE")}
+	tables := []*summary.Table{everyday, whole, r.colleague(), storage, summary.NewTable("FAILURE")}
 	for _, failure := range r.failures {
 		tables[len(tables)-1].Add(failure)
 	}
@@ -82,7 +82,7 @@ func (r *historyReport) print(out io.Writer) error {
 		"failed": len(r.failures), "grew": len(growing), "operations": len(everyday.Rows) - 1,
 		"through_all_history": len(whole.Rows) - 1, "events": r.old.events, "young_events": r.young.events,
 		"bytes_per_event": bytesPerEvent, "imported_per_second": rate, "growing": growing, "colleague": r.old.phases,
-		"upgrade": r.old.upgrade, "measurements": measurements,
+		"migration_seconds": r.old.migration.Seconds(), "measurements": measurements,
 	}
 	return errors.Join(summary.Print(out, result, tables...), errors.Join(r.errs...))
 }
@@ -94,25 +94,6 @@ func (r *historyReport) colleague() *summary.Table {
 			p.Posts.Median, p.Posts.Worst, p.Pages.Median, p.Pages.Worst)
 		r.fail(p.Name+", and a colleague posts", p.Posts.err)
 		r.fail(p.Name+", and a colleague reads", p.Pages.err)
-	}
-	return t
-}
-
-// upgrade returns a table that is empty unless the old company was upgraded.
-func (r *historyReport) upgrade() *summary.Table {
-	for _, a := range []ageResults{r.young, r.old} {
-		r.fail("A post during the upgrade of the "+a.Name+" company", a.upgrade.Posts.err)
-		r.fail("A search during the upgrade of the "+a.Name+" company", a.upgrade.Searches.err)
-	}
-	u := r.old.upgrade
-	t := summary.NewTable(fmt.Sprintf("UPGRADE (MIGRATION %.0f S, BACKGROUND %.0f S)", u.Migration, u.Background),
-		"REQUESTS", "SLOW", "WRONG", "MEDIAN MS", "WORST")
-	add := func(name string, p probe) {
-		t.Addf("%s\t%d\t%d\t%d\t%.1f\t%.0f", name, p.Requests, p.Slow, p.Wrong, p.Median, p.Worst)
-	}
-	if u.Migration+u.Background >= 1 {
-		add("Posts", u.Posts)
-		add("Searches", u.Searches)
 	}
 	return t
 }

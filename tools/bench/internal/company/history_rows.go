@@ -84,7 +84,9 @@ FROM ingest.communities JOIN commitlog.heads ON community_id = id`).Scan(&l.comm
 	finish := fmt.Sprintf(sqlFinishHistory, l.seq, l.longReplies, l.longThread, c.Start(0), c.End,
 		c.Keys[corpus.Typical], c.Keys[corpus.Veteran], c.Keys[corpus.Owner], c.Keys[corpus.Absent])
 	// Without indexes, the vacuum reads only the tables. It also marks the rows as committed for the builds.
-	for _, statement := range slices.Concat([]string{"VACUUM FREEZE"}, statements, []string{finish, "ANALYZE"}) {
+	statements = slices.Concat([]string{"VACUUM FREEZE"}, statements,
+		[]string{finish, sqlPlaceThreads, "VACUUM FULL ingest.replies, ingest.reply_counts", "ANALYZE"})
+	for _, statement := range statements {
 		if _, err := conn.Exec(ctx, statement); err != nil {
 			return fmt.Errorf("%.80s: %w", statement, err)
 		}

@@ -115,6 +115,15 @@ UPDATE ingest.communities SET access = 'closed', members_due_at = now()`)
 	return err
 }
 
+// sqlPlaceThreads gives replies and threads their positions. The loaders leave those out, so that they can also fill
+// a database of 0.6.0, which lacks the columns and the function.
+const sqlPlaceThreads = `
+DO $$ BEGIN
+    IF to_regproc('public.convert_00360') IS NOT NULL THEN
+        PERFORM public.convert_00360(id) FROM ingest.communities;
+    END IF;
+END $$`
+
 // sqlFinish leaves the profiles for search to index. Everybody was provisioned through SCIM, and the
 // group "staff" is linked to #everyone.
 const sqlFinish = `
@@ -134,6 +143,7 @@ INSERT INTO ingest.scim_members
 SELECT @community, 'staff', id FROM ingest.people JOIN ingest.group_members USING (pubkey);
 INSERT INTO ingest.group_channels SELECT community_id, 1, 'staff', created_by FROM ingest.channels WHERE id = 1;
 INSERT INTO ingest.group_grants SELECT community_id, 1, pubkey FROM ingest.group_members;
+` + sqlPlaceThreads + `;
 %[3]s;
 ALTER INDEX search.documents_segments ALTER COLUMN 1 SET STATISTICS 0;
 ANALYZE`

@@ -28,7 +28,12 @@ func (h *human) startReading(ctx context.Context) {
 	rates := h.run.Human
 	schedule := func(name, op string, perHour float64, read func(context.Context, *rand.Rand) error) {
 		h.whileOnline(ctx, name, perHour, func(due time.Time, random *rand.Rand) error {
-			return h.try(ctx, op, due, requestTimeout, func(ctx context.Context) error { return read(ctx, random) })
+			before := h.view.Load()
+			err := h.try(ctx, op, due, requestTimeout, func(ctx context.Context) error { return read(ctx, random) })
+			if v := h.view.Load(); h.web != nil && v != nil && (before == nil || v.channel != before.channel) {
+				h.web.markRead(ctx, v.channel)
+			}
+			return err
 		})
 	}
 	schedule("open", OpOpen, rates.Opens, func(ctx context.Context, random *rand.Rand) error {
@@ -67,15 +72,27 @@ func (h *human) loadWindow(ctx context.Context, v view) (older *cursor, err erro
 
 func (w *web) loadPage(ctx context.Context, v view) (older *cursor, err error) {
 	var ids []string
-	if v.older == nil {
-		ids, err = w.app.Open(ctx, v.channel, "")
-	} else {
+	switch held, isCached := w.cached.Get(v.channel); {
+	case v.older != nil:
 		ids, err = w.app.ScrollBack(ctx, v.channel, v.older.ID)
+	case isCached:
+		return held, w.app.WatchActivity(ctx, v.channel)
+	default:
+		ids, err = w.app.Open(ctx, v.channel, "")
+	}
+	if err != nil {
+		return nil, err
 	}
 	if len(ids) == sim.PageSize {
 		older = &cursor{ID: ids[0]}
 	}
-	return older, err
+	w.cached.Add(v.channel, older)
+	return older, nil
+}
+
+// markRead assumes that people open a channel because it has unread messages. Measure records a failure.
+func (w *web) markRead(ctx context.Context, channel string) {
+	_, _ = api.MarkRead.Call(ctx, w.app, api.ReadUpdate{Marks: []api.Mark{{Timeline: api.Timeline{Channel: channel}}}})
 }
 
 // scrollBack opens another channel if the human has reached the start, so that each scroll costs a page.

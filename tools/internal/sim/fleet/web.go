@@ -7,7 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
@@ -15,12 +18,16 @@ const (
 	// webPeers is the number of people in the sidebar of a web app that is preloaded.
 	webPeers            = 10
 	mentionPollInterval = time.Minute
+	// webCached counts the channel on screen, and those that stay loaded (services/web/src/state/messages.ts).
+	webCached = 13
 )
 
 // web runs the web app's profile across connections.
 type web struct {
 	*user
 	app *sim.Web
+	// cached holds view.older for each loaded channel.
+	cached limit.Cache[string, *cursor]
 	// caughtUp is the latest socket on which the app has loaded.
 	caughtUp atomic.Pointer[socket]
 	// loading keeps a session's load from overlapping with the end of the previous one.
@@ -29,6 +36,7 @@ type web struct {
 
 func newWeb(ctx context.Context, u *user) *web {
 	w := &web{user: u, app: sim.NewWeb(u.device)}
+	w.cached, _ = lru.New[string, *cursor](webCached) // fails only for an invalid size
 	in := &inbox{resumes: true, online: w.isCaughtUp}
 	w.app.Follow = func(sub *sim.Subscription, channels []string) {
 		sub.OnLive = func() { u.run.ledger.subscribe(in, channels) }
@@ -81,6 +89,6 @@ func (w *web) catchUp(ctx context.Context) error {
 	if err := w.app.Start(ctx); err != nil {
 		return err
 	}
-	_, err := w.app.Open(ctx, w.channels[0], "")
+	_, err := w.loadPage(ctx, view{channel: w.channels[0]})
 	return err
 }

@@ -50,6 +50,7 @@ type Shape struct {
 	WideChannels      int  `toml:"wide_channels"`
 	PrivateChannels   bool `toml:"private_channels"`
 	History           int  `toml:"history_messages_per_channel"`
+	MessagesPerThread int  `toml:"history_messages_per_thread"`
 	ThreadRoots       int  `toml:"thread_roots_per_channel"`
 	ThreadDepth       int  `toml:"thread_depth" max:"100"`
 	MessageBytes      int  `toml:"message_bytes" max:"65536"`
