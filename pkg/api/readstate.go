@@ -157,12 +157,14 @@ type UnreadSummary struct {
 // HistoryRequest selects a page. Without an anchor, it selects the newest messages.
 type HistoryRequest struct {
 	Timeline
-	// Before, After and Around are anchors. At most one may be set. Only Around includes the anchor.
+	// Before, After and Around are anchors: the ID of an event or a placeholder. At most one may be set. Only
+	// Around includes the anchor.
 	Before nostr.ID `json:"before,omitzero"`
 	After  nostr.ID `json:"after,omitzero"`
 	Around nostr.ID `json:"around,omitzero"`
 	Limit  int      `json:"limit,omitempty"`
-	// Kinds defaults to [MessageKinds].
+	// Kinds defaults to [MessageKinds]. A channel's top level also has edits (40003) and system messages
+	// (40099). No other kind is part of a timeline.
 	Kinds []nostr.Kind `json:"kinds,omitempty"`
 }
 
@@ -191,10 +193,37 @@ func (r *HistoryRequest) Validate() error {
 type HistoryPage struct {
 	// Messages is in arrival order.
 	Messages []RawEvent `json:"messages"`
-	// Related holds the messages' reactions, edits, deletions and thread summaries, and a thread's root.
+	// Placeholders is in arrival order too. They count toward the limit, so a page can consist of them alone.
+	Placeholders []Placeholder `json:"placeholders"`
+	// Threads summarizes the replies to the messages and placeholders of a channel's top level.
+	Threads []ThreadSummary `json:"threads"`
+	// Related holds a thread's root, and then the reactions and edits, newest first.
 	Related  []RawEvent `json:"related"`
 	HasOlder bool       `json:"has_older"`
 	HasNewer bool       `json:"has_newer"`
+}
+
+// Placeholder stands for the missing root of a thread that still has replies.
+type Placeholder struct {
+	// ID is the root's ID.
+	ID nostr.ID `json:"id"`
+	// Index is the placeholder's position among the page's messages and placeholders together, starting at 0.
+	Index int `json:"index"`
+	// ArrivedAt is when the thread began, in Unix seconds.
+	ArrivedAt int64 `json:"arrived_at"`
+}
+
+// ThreadSummary describes the replies of a thread.
+type ThreadSummary struct {
+	Root nostr.ID `json:"root"`
+	// Replies counts the replies at any depth.
+	Replies int `json:"replies"`
+	// LastReplyAt is the created_at of the newest reply.
+	LastReplyAt int64 `json:"last_reply_at"`
+	// Participants lists up to 10 authors of the newest 32 replies, most recent first.
+	Participants []nostr.PubKey `json:"participants"`
+	// Version rises with each change. A live summary (kind 39005) is newer if its created_at is higher.
+	Version int64 `json:"version"`
 }
 
 // IDBytes returns id as it appears in RPCs and in the database, where the zero ID is empty.

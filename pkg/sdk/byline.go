@@ -34,9 +34,19 @@ func (m *Message) SetByline(event *nostr.Event) {
 // cut short. Users choose the names, so escape the result.
 func (m *Message) Label() string { return m.LabelAs(cmp.Or(m.AuthorName, m.Author.String()[:8])) }
 
+// ShortID returns the shortest form of the ID that the relay can complete: 8 hex digits, or all of a deleted message's.
+func (m *Message) ShortID() string {
+	if m.Deleted {
+		return m.ID.String()
+	}
+	return m.ID.String()[:8]
+}
+
 // LabelAs is like Label, with another name for Author.
 func (m *Message) LabelAs(author string) string {
 	switch {
+	case m.Deleted:
+		return "[deleted message]"
 	case m.Webhook != "":
 		return "[bot] " + m.Webhook
 	case m.Assistant != "":

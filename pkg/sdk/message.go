@@ -25,7 +25,7 @@ var messageKinds = kind.Messages()
 type Message struct {
 	ID      nostr.ID     `json:"id"`
 	Channel string       `json:"channel"`
-	Author  nostr.PubKey `json:"author"`
+	Author  nostr.PubKey `json:"author,omitzero"`
 	// CurrentKey is the key that has replaced Author, or zero.
 	CurrentKey nostr.PubKey `json:"current_key,omitzero"`
 	// AuthorName is empty if the author has no profile.
@@ -45,6 +45,9 @@ type Message struct {
 	Reactions map[string]int `json:"reactions,omitempty"`
 	// Replies is the size of the message's thread. Only History sets it.
 	Replies int `json:"replies,omitempty"`
+	// Deleted is true if the message is gone, but its thread remains. It then has no author or text. Only History
+	// sets it.
+	Deleted bool `json:"deleted,omitempty"`
 	// Canvas is true if Text is the channel's canvas, which Author saved last. Only Search sets it.
 	Canvas bool `json:"canvas,omitempty"`
 	// Snippet is the part of Text that matches the query. Only Search sets it.
@@ -71,6 +74,12 @@ type Messages struct {
 	Reindexing bool `json:"reindexing,omitempty"`
 }
 
+// ShortOlder returns the [Message.ShortID] for Older.
+func (m *Messages) ShortOlder() string {
+	oldest := Message{ID: m.Older, Deleted: len(m.Messages) > 0 && m.Messages[0].Deleted}
+	return oldest.ShortID()
+}
+
 // History returns a channel's top-level messages, or ErrNotFound. Like the web app, it orders
 // messages by their arrival at the relay, so a message that was written offline follows the
 // messages that were sent meanwhile.
@@ -78,9 +87,13 @@ func (c *Client) History(ctx context.Context, channel string, page Page) (Messag
 	return c.read(ctx, api.Timeline{Channel: channel}, page)
 }
 
-// Thread returns the root of the thread that contains a message, followed by a page of replies.
+// Thread returns the root of the thread that contains a message, followed by a page of replies. id can also
+// be that of a deleted root.
 func (c *Client) Thread(ctx context.Context, id nostr.ID, page Page) (Messages, error) {
 	message, err := c.Event(ctx, id)
+	if errors.Is(err, ErrNotFound) {
+		message, err = c.anyReply(ctx, id)
+	}
 	if err != nil {
 		return Messages{}, err
 	}
@@ -91,34 +104,72 @@ func (c *Client) Thread(ctx context.Context, id nostr.ID, page Page) (Messages, 
 	return c.read(ctx, thread, page)
 }
 
+// anyReply returns a message that names id as its parent or root, or ErrNotFound.
+func (c *Client) anyReply(ctx context.Context, id nostr.ID) (Event, error) {
+	for e, err := range c.Events(ctx, Tagged('e', []string{id.String()}, api.MessageKinds()...)) {
+		if err != nil {
+			return Event{}, err
+		}
+		if parent := Parent(e.Event); parent == id || !parent.IsZero() && markedID(e.Event, "root") == id {
+			return e, nil
+		}
+	}
+	return Event{}, c.notFound("event", id)
+}
+
 // read returns the newest messages of a timeline. Those of a thread follow its root, unless the root
 // was deleted.
 func (c *Client) read(ctx context.Context, in api.Timeline, page Page) (result Messages, err error) {
-	var rows, related []Event
+	var root []Message
 	request := api.HistoryRequest{Timeline: in, Before: page.Before, Kinds: messageKinds}
-	for more := true; more && len(rows) < page.Limit; {
-		request.Limit = min(page.Limit-len(rows), api.MaxHistoryLimit)
+	for more := true; more && len(result.Messages) < page.Limit; {
+		request.Limit = min(page.Limit-len(result.Messages), api.MaxHistoryLimit)
 		got, err := c.Timeline(ctx, request)
 		if errors.Is(err, ErrNotFound) && request.Before.IsZero() {
 			err = c.notFound("channel", in.Channel)
 		}
 		if err != nil {
-			return result, err
+			return Messages{}, err
 		}
-		rows = append(got.Messages, rows...)
-		related = append(related, got.Related...)
-		more = got.HasOlder && len(got.Messages) > 0
+		rows, err := c.renderPage(ctx, in, got)
+		if err != nil {
+			return Messages{}, err
+		}
+		if len(rows) > 0 && rows[0].ID == in.Thread {
+			root = rows[:1]
+			rows = rows[1:]
+		}
+		result.Messages = append(rows, result.Messages...)
+		more = got.HasOlder && len(rows) > 0
 		request.Before = nostr.ID{}
 		if more {
 			request.Before = rows[0].ID
 		}
 	}
-	if i := slices.IndexFunc(related, func(e Event) bool { return e.ID == in.Thread }); i >= 0 {
-		rows = slices.Insert(rows, 0, related[i])
-	}
+	result.Messages = slices.Insert(result.Messages, 0, root...)
 	result.Older = request.Before
-	result.Messages, err = c.renderWith(ctx, rows, related)
-	return result, err
+	return result, nil
+}
+
+// renderPage returns a page's messages and placeholders, which follow the root if the page has one.
+func (c *Client) renderPage(ctx context.Context, in api.Timeline, page TimelinePage) ([]Message, error) {
+	if len(page.Related) > 0 && page.Related[0].ID == in.Thread {
+		page.Messages = slices.Insert(page.Messages, 0, page.Related[0])
+	}
+	rows, err := c.renderWith(ctx, page.Messages, page.Related)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range page.Placeholders {
+		deleted := Message{ID: p.ID, Channel: in.Channel, Time: time.Unix(p.ArrivedAt, 0).UTC(), Deleted: true}
+		rows = slices.Insert(rows, min(max(p.Index, 0), len(rows)), deleted)
+	}
+	for _, thread := range page.Threads {
+		if i := slices.IndexFunc(rows, func(m Message) bool { return m.ID == thread.Root }); i >= 0 {
+			rows[i].Replies = thread.Replies
+		}
+	}
+	return rows, nil
 }
 
 // Search returns up to limit messages and canvases, best match first. The query supports "phrases", OR,
@@ -235,7 +286,7 @@ func (c *Client) renderWith(ctx context.Context, events, related []Event) ([]Mes
 		messages[i].Channel, _ = e.Channel()
 		byID[e.ID.String()] = &messages[i]
 	}
-	applied := map[nostr.ID]bool{} // every page of a thread has the root's reactions
+	applied := map[nostr.ID]bool{} // an event with several e tags can match several queries
 	for _, e := range related {
 		if m := byID[target(e)]; m != nil && !applied[e.ID] {
 			applied[e.ID] = true
@@ -245,19 +296,14 @@ func (c *Client) renderWith(ctx context.Context, events, related []Event) ([]Mes
 	return messages, nil
 }
 
-// apply shows a reaction, an edit or a thread summary on its message.
+// apply shows a reaction or an edit on its message.
 func (m *Message) apply(related Event) {
-	var summary struct {
-		Count int `json:"descendant_count"`
-	}
 	switch {
 	case related.Kind == nostr.KindReaction:
 		m.Reactions[related.Content]++
 	case related.Kind == nostr.KindMessageEdit && !m.Edited: // the newest edit comes first
 		m.Text = related.Content
 		m.Edited = true
-	case related.Kind == nostr.KindThreadSummary && json.Unmarshal([]byte(related.Content), &summary) == nil:
-		m.Replies = summary.Count
 	}
 }
 

@@ -12,10 +12,12 @@ import (
 
 // TimelinePage is an [api.HistoryPage] with verified events.
 type TimelinePage struct {
-	Messages []Event `json:"messages"`
-	Related  []Event `json:"related"`
-	HasOlder bool    `json:"has_older"`
-	HasNewer bool    `json:"has_newer"`
+	Messages     []Event             `json:"messages"`
+	Placeholders []api.Placeholder   `json:"placeholders"`
+	Threads      []api.ThreadSummary `json:"threads"`
+	Related      []Event             `json:"related"`
+	HasOlder     bool                `json:"has_older"`
+	HasNewer     bool                `json:"has_newer"`
 }
 
 // Timeline returns a page of a channel or thread in arrival order, which is the order of read

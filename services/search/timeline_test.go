@@ -11,20 +11,23 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 )
 
-// addReplies makes the events of author $2 replies to root $1, unless they are replies already.
+// addReplies makes the events of author $2 replies to root $1.
 const addReplies = `
-WITH e AS (UPDATE ingest.events SET in_thread = true WHERE pubkey = $2 AND NOT in_thread RETURNING *),
+WITH e AS (UPDATE ingest.events SET in_thread = true WHERE pubkey = $2 RETURNING *),
 tags AS (
     INSERT INTO ingest.event_tags
     SELECT ingest.index_key(community_id, 'e', ingest.tag_key($1)), ord, community_id, seq, kind FROM e),
 counts AS (
-    INSERT INTO ingest.reply_counts SELECT community_id, id, 1, 1, 1
-    FROM ingest.events WHERE id = $1 ON CONFLICT DO NOTHING)
-INSERT INTO ingest.replies SELECT community_id, id, $1, $1, 1, false, pubkey, created_at
+    INSERT INTO ingest.reply_counts SELECT community_id, id, 1, 1, 1,
+        channel_id, ingest.arrival(created_at, committed_at, imported), seq
+    FROM ingest.events WHERE id = $1)
+INSERT INTO ingest.replies SELECT community_id, id, $1, $1, 1, false, pubkey, created_at, NULL,
+    ingest.arrival(created_at, committed_at, imported), seq
 FROM e`
 
 func TestReadPage_CostsItsRowsDuringAFlood(t *testing.T) {
 	t.Parallel()
+	pgtest.Fresh(t)
 	pool := pgtest.NewAs(t, Role)
 	admin := pgtest.New(t)
 	s, err := New(testConfig(), Deps{DB: pool})
@@ -36,7 +39,8 @@ func TestReadPage_CostsItsRowsDuringAFlood(t *testing.T) {
 		db.Load(t, community, `
 SELECT sha256(('event' || n)::bytea), $2::bytea, $3::int, extract(epoch FROM now())::bigint - n % 300,
     (SELECT id FROM ingest.channels), $6::bytea
-FROM generate_series($4::int, $4 + $5::int - 1) AS n`, author[:], int(kind), first, count, chatAt(1, "").AppendJSON(nil))
+FROM generate_series($4::int, $4 + $5::int - 1) AS n`,
+			author[:], int(kind), first, count, chatAt(1, "").AppendJSON(nil))
 	}
 	post(member, nostr.KindChat, 0, 3000)
 	root := fixture.EventID(2999)

@@ -46,6 +46,14 @@ var eventRows = []row{
 		},
 	},
 	{
+		name: "thread summary in a page", covers: []string{"POST /api/history"}, needs: readData,
+		scope: api.ScopeMessagesRead, limitable: true,
+		try: func(h *holder) bool {
+			id := h.message.ID.String()
+			return h.sees(`"root":"`+id, http.MethodPost, "/api/history", `{"channel":"`+sceneChannel+`","around":"`+id+`"}`)
+		},
+	},
+	{
 		name: "complete a short ID", covers: []string{"GET /api/ids/{prefix}"}, needs: readData,
 		scope: api.ScopeMessagesRead, limitable: true,
 		try: func(h *holder) bool {

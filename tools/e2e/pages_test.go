@@ -17,9 +17,7 @@ import (
 
 func (f *readFixture) exec(sql string, args ...any) {
 	f.Helper()
-	db := f.database()
-	defer db.Close(f.Context())
-	_, err := db.Exec(f.Context(), sql, args...)
+	_, err := f.c.DB().Exec(f.Context(), sql, args...)
 	require.NoError(f, err)
 }
 
@@ -65,6 +63,8 @@ func testPlaceholders(t *testing.T, c *e2e.Cluster) {
 			require.Equal(t, []nostr.ID{root.ID, after.ID}, f.idsIn(page, err))
 			require.Equal(t, 1, page.Messages[0].Replies)
 			require.Zero(t, page.Messages[0].Author)
+			require.Equal(t, "[deleted message]", page.Messages[0].Label())
+			require.Equal(t, root.ID.String(), page.ShortOlder())
 			require.Equal(t, []nostr.ID{before.ID}, f.idsIn(f.sam.History(ctx, f.id, sdk.Page{Limit: 1, Before: page.Older})))
 			require.Equal(t, []nostr.ID{answer.ID}, f.idsIn(f.sam.Thread(ctx, root.ID, sdk.Page{Limit: 9})))
 
@@ -130,10 +130,16 @@ func TestPages_NeedNoIngest(t *testing.T) {
 			c.Kill(t, name)
 		}
 	}
-	page, err := f.sam.Timeline(t.Context(), api.HistoryRequest{Timeline: f.top})
-	require.NoError(t, err)
-	require.Len(t, page.Messages, 2)
-	require.Equal(t, []nostr.ID{root.ID, reply.ID}, f.idsIn(f.sam.Thread(t.Context(), root.ID, sdk.Page{Limit: 9})))
-	f.requireUnread(f.unread(f.top, root), f.unread(f.thread(root), reply))
+	// The SDK would retry a failure until the test times out.
+	for _, read := range []struct{ path, body, want string }{
+		{"/api/history", `{"channel":"` + f.id + `"}`, `"replies":1`},
+		{"/api/history", `{"channel":"` + f.id + `","thread":"` + root.ID.String() + `"}`, reply.ID.String()},
+		{"/search", `{"query":"anything"}`, `"hits"`},
+	} {
+		_, body := e2e.Post(t, c.Gateway(0), "localhost", user(t, "sam"), read.path, read.body)
+		require.Contains(t, body, read.want)
+	}
+	_, body := e2e.Get(t, c.Gateway(0), "localhost", user(t, "sam"), "/api/unread")
+	require.Contains(t, body, reply.ID.String())
 	require.Len(t, f.socket.Query(f.chat()), 3)
 }

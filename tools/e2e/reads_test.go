@@ -266,23 +266,31 @@ func testReadLifetime(t *testing.T, c *e2e.Cluster) {
 func (f *readFixture) spread(messages []*nostr.Event) (ids []nostr.ID) {
 	db := f.database()
 	defer db.Close(f.Context())
-	random := rand.New(rand.NewPCG(1, 2))
+	seed := rand.Uint64()
+	f.Log("seed", seed)
+	random := rand.New(rand.NewPCG(seed, 2))
 	arrivals := map[nostr.ID]int64{}
 	committed := time.Now().Unix() - 100_000
-	for _, m := range messages {
-		committed += []int64{0, 1, 300, 2000}[random.IntN(4)]
+	for i, m := range messages {
+		if i%3 > 0 { // the others arrive in the same second as their predecessors
+			committed += []int64{0, 1, 300, 2000}[random.IntN(4)]
+		}
 		created := committed + random.Int64N(1801) - 900
-		imported := random.IntN(6) == 0
+		imported := i%5 == 4
 		arrivals[m.ID] = committed
 		if imported {
 			created -= 3000
 			arrivals[m.ID] = created
+		} else if i%5 == 2 { // later than the default clock skew allows
+			created -= 3000
+			arrivals[m.ID] = created + api.ArrivalWindow
 		}
 		_, err := db.Exec(f.Context(), `
-WITH reply AS (UPDATE ingest.replies SET created_at = $2 WHERE id = $1)
+WITH reply AS (UPDATE ingest.replies SET created_at = $2, arrived_at = $5 WHERE id = $1),
+place AS (UPDATE ingest.reply_counts SET arrived_at = $5 WHERE id = $1)
 UPDATE ingest.events
 SET created_at = $2, ord = ingest.ord($2, id), committed_at = to_timestamp($3::bigint), imported = $4
-WHERE id = $1`, m.ID[:], created, committed, imported)
+WHERE id = $1`, m.ID[:], created, committed, imported, arrivals[m.ID])
 		require.NoError(f, err)
 		ids = append(ids, m.ID)
 	}
@@ -308,9 +316,17 @@ func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
 	root := page(api.HistoryRequest{Timeline: f.top}).Messages[0].Event
 	messages := []*nostr.Event{root}
 	var replies []*nostr.Event
-	for range 15 {
-		messages = append(messages, f.say())
+	for i := range 15 {
+		message := f.say()
+		messages = append(messages, message)
 		replies = append(replies, f.say(replyTo(root)))
+		switch i % 5 {
+		case 1, 2: // placeholders
+			f.say(replyTo(message))
+			f.mustPublish(f.owner, nostr.KindDeletion, eTag(message))
+		case 3:
+			messages = append(messages, f.mustPublish(f.owner, nostr.KindMessageEdit, eTag(message), unique()))
+		}
 	}
 	reaction := f.owner.MustPublish(nostrtest.Kind(nostr.KindReaction), eTag(root), nostrtest.Content("+"))
 
@@ -319,8 +335,13 @@ func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
 			t.Helper()
 			req.Timeline = in
 			req.Limit = 3
+			req.Kinds = []nostr.Kind{nostr.KindChat, nostr.KindMessageEdit}
 			got := page(req)
-			require.Equal(t, want[max(from, 0):min(to, len(want))], idsOf(got.Messages))
+			ids := idsOf(got.Messages)
+			for _, p := range got.Placeholders {
+				ids = slices.Insert(ids, p.Index, p.ID)
+			}
+			require.Equal(t, want[max(from, 0):min(to, len(want))], ids)
 			require.Equal(t, []bool{from > 0, to < len(want)}, []bool{got.HasOlder, got.HasNewer})
 		}
 		check(api.HistoryRequest{}, len(want)-3, len(want))
@@ -334,17 +355,20 @@ func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
 
 	related := page(api.HistoryRequest{Timeline: f.thread(root)}).Related
 	require.Equal(t, []nostr.ID{root.ID, reaction.ID}, idsOf(related))
-	related = page(api.HistoryRequest{Timeline: f.top}).Related
-	require.Len(t, related, 2)
-	require.Equal(t, nostr.KindThreadSummary, related[0].Kind)
-	require.Equal(t, reaction.ID, related[1].ID)
+	alone := page(api.HistoryRequest{Timeline: f.top, Around: root.ID, Limit: 1})
+	require.Equal(t, []nostr.ID{reaction.ID}, idsOf(alone.Related))
+	require.Len(t, alone.Threads, 1)
+	require.Equal(t, len(replies), alone.Threads[0].Replies)
+	require.Equal(t, []nostr.PubKey{root.PubKey}, alone.Threads[0].Participants)
 
 	// A channel of one's own gives no access to another one's thread or messages.
 	outsider := f.client("outsider")
 	created, err := outsider.Publish(t.Context(), sdk.CreateChannel(sdk.ChannelOptions{Name: f.id + " outside"}))
 	require.NoError(t, err)
 	own := api.Timeline{Channel: created.Channel}
-	for _, req := range []api.HistoryRequest{{Timeline: f.top}, {Timeline: own, Around: root.ID}} {
+	for _, req := range []api.HistoryRequest{
+		{Timeline: f.top}, {Timeline: own, Around: root.ID}, {Timeline: own, Around: messages[2].ID},
+	} {
 		_, err := outsider.Timeline(t.Context(), req)
 		require.ErrorIs(t, err, sdk.ErrNotFound)
 	}

@@ -106,6 +106,27 @@ GROUP BY table_schema, table_name`)
 	}
 }
 
+func TestUpgrade_PlacesThreads(t *testing.T) {
+	t.Parallel()
+	url := loadFile(t, baselineFile)
+	conn := connect(t, url)
+	_, err := conn.Exec(t.Context(), `
+INSERT INTO ingest.communities DEFAULT VALUES;
+CREATE TEMP TABLE sent (seq, id, root, created_at) AS
+VALUES (1, 'kept'::bytea, NULL::bytea, 10), (3, 'a', 'kept', 30), (4, 'b', 'gone', 40), (5, 'late', 'gone', 0);
+INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, channel_id, kind, size,
+    in_thread, imported, id, pubkey, body)
+SELECT 1, seq, 0, 0, created_at, to_timestamp(seq * 10), 7, 9, 0, root IS NOT NULL, false, id, '', '' FROM sent;
+INSERT INTO ingest.replies SELECT 1, id, root, root, 1, false, '', created_at FROM sent WHERE root IS NOT NULL;
+INSERT INTO ingest.reply_counts SELECT 1, root_id, count(*), count(*), 0 FROM ingest.replies GROUP BY root_id`)
+	require.NoError(t, err)
+	require.NoError(t, migrate.Up(t.Context(), url))
+	require.ElementsMatch(t, []string{"kept 7 10 1", "gone 7 40 -4", "a 30 3", "b 40 4", "late 50 5"},
+		collect(t, conn, pgx.RowTo[string], `
+SELECT concat_ws(' ', encode(id, 'escape'), channel_id, arrived_at, seq) FROM ingest.reply_counts
+UNION ALL SELECT concat_ws(' ', encode(id, 'escape'), arrived_at, seq) FROM ingest.replies`))
+}
+
 func TestUpgrade_RefusesWithoutAChange(t *testing.T) {
 	t.Parallel()
 	url := loadFile(t, baselineFile)

@@ -109,7 +109,7 @@ func formatMessages(list sdk.Messages, channels map[string]string) string {
 		lines = append(lines, "No message has all of the words. These have some of them.")
 	}
 	if !list.Older.IsZero() {
-		lines = append(lines, "[older: before="+short(list.Older)+"]")
+		lines = append(lines, "[older: before="+list.ShortOlder()+"]")
 	}
 	size := min(maxListedText, maxText/len(list.Messages))
 	previous := ""
@@ -124,7 +124,7 @@ func formatMessages(list sdk.Messages, channels map[string]string) string {
 		if len(text) > size || m.Snippet != "" && len(m.Snippet) < len(strings.TrimSpace(m.Text)) {
 			extra = append(extra, "cut; see read_message")
 		}
-		line := fmt.Sprintf("%s %s %s: %s", short(m.ID), m.Time.Format("15:04"), authorLabel(&m), clip(text, size))
+		line := fmt.Sprintf("%s %s %s: %s", m.ShortID(), m.Time.Format("15:04"), authorLabel(&m), clip(text, size))
 		if len(extra) > 0 {
 			line += " [" + strings.Join(extra, ", ") + "]"
 		}

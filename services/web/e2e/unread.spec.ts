@@ -223,6 +223,17 @@ test("deleting a thread's first message keeps its replies reachable", async ({ o
   await expect(threadPane(page).getByRole("article")).toContainText(["was deleted", "the answer", "thanks"]);
 });
 
+test("a thread keeps its place when its first message is removed", async ({ owner, newPage }) => {
+  const sam = await setUp(owner);
+  const root = await sam.publish(Kind.Chat, { h }, "my question");
+  await owner.publish(Kind.Chat, { h }, "something else");
+  await owner.publish(Kind.Chat, replyTo(root), "the answer");
+  await owner.publish(Kind.DeleteEvent, { h, e: root });
+  const page = await openAs(await newPage(), owner);
+  await go(page, "sales");
+  await expect(page.getByRole("article")).toHaveText([/was deleted.*View replies/, /something else/]);
+});
+
 test("losing one channel leaves the others live", async ({ owner, newPage }) => {
   const sam = await setUp(owner);
   await owner.publish(Kind.Chat, { h }, "soon gone");

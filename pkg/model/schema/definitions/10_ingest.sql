@@ -308,9 +308,8 @@ GRANT SELECT ON ingest.shown_names TO apiary_ingest;
 CREATE OR REPLACE FUNCTION ingest.thread_channel(community bigint, root bytea) RETURNS bigint
 LANGUAGE plpgsql STABLE STRICT SET enable_seqscan = off AS $$
 BEGIN
-    RETURN (SELECT e.channel_id FROM ingest.events e WHERE e.community_id = community AND e.id = (
-        SELECT r.id FROM ingest.replies r
-        WHERE r.community_id = community AND r.root_id = root ORDER BY r.created_at, r.id LIMIT 1));
+    RETURN (SELECT c.channel_id FROM ingest.reply_counts c
+        WHERE c.community_id = community AND c.id = root AND c.descendants > 0);
 END
 $$;
 

@@ -25,16 +25,25 @@ func (e *Executor) Timeline(
 		return api.HistoryPage{}, err
 	}
 	out := api.HistoryPage{
-		Messages: rawEvents(page.GetRows()), Related: []api.RawEvent{},
+		Messages: rawEvents(page.GetRows()), Related: rawEvents(page.GetRelated()),
+		Placeholders: []api.Placeholder{}, Threads: []api.ThreadSummary{},
 		HasOlder: page.GetHasOlder(), HasNewer: page.GetMore(),
 	}
-	addRelated := func(raw []byte) error {
-		out.Related = append(out.Related, raw)
-		return nil
+	for _, p := range page.GetPlaceholders() {
+		out.Placeholders = append(out.Placeholders,
+			api.Placeholder{ID: api.IDOf(p.GetId()), Index: int(p.GetIndex()), ArrivedAt: p.GetArrivedAt()})
 	}
-	err = e.emitOverlays(ctx, addRelated, summaries(req.Channel, page))
-	out.Related = append(out.Related, rawEvents(page.GetRelated())...)
-	return out, err
+	for _, t := range page.GetThreads() {
+		summary := api.ThreadSummary{
+			Root: api.IDOf(t.GetRoot()), Replies: int(t.GetDescendants()), LastReplyAt: t.GetLastReplyAt(),
+			Version: t.GetSummaryAt(),
+		}
+		for _, key := range t.GetParticipants() {
+			summary.Participants = append(summary.Participants, nostr.PubKey(api.IDOf(key)))
+		}
+		out.Threads = append(out.Threads, summary)
+	}
+	return out, nil
 }
 
 func rawEvents(list [][]byte) []api.RawEvent {

@@ -77,7 +77,7 @@ func summaries(channel string, page *searchv1.ReadPageResponse) (overlays []*ing
 		content := fmt.Sprintf(`{"reply_count":%d,"descendant_count":%d,"last_reply_at":%d,"participants":[%s]}`,
 			t.GetReplies(), t.GetDescendants(), t.GetLastReplyAt(), strings.Join(participants, ","))
 		overlays = append(overlays, &ingestv1.Overlay{
-			Kind: uint32(nostr.KindThreadSummary), Content: content, MinCreatedAt: t.GetSummaryAt(),
+			Kind: uint32(nostr.KindThreadSummary), Content: content, CreatedAt: t.GetSummaryAt(),
 			Tags: []*ingestv1.OverlayTag{
 				{Values: []string{"e", root}}, {Values: []string{"d", root}}, {Values: []string{"h", channel}},
 			},

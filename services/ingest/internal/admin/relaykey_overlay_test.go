@@ -22,7 +22,7 @@ func TestSignOverlays_SignsWithRelayKey(t *testing.T) {
 	s := relaykey.NewOverlays(nil, nostrtest.Key("relay"), keyIsCurrent, now)
 	resp, err := s.SignOverlays(t.Context(), &ingestv1.SignOverlaysRequest{Overlays: []*ingestv1.Overlay{
 		{Kind: 39006, Tags: []*ingestv1.OverlayTag{{Values: []string{"d", "lobby:head"}}}, Content: "{}"},
-		{Kind: 39005, Tags: []*ingestv1.OverlayTag{{Values: []string{"h", "lobby"}}}, MinCreatedAt: now().Unix() + 5},
+		{Kind: 39005, Tags: []*ingestv1.OverlayTag{{Values: []string{"h", "lobby"}}}, CreatedAt: 5},
 	}})
 	require.NoError(t, err)
 	require.Len(t, resp.GetEvents(), 2)
@@ -35,7 +35,31 @@ func TestSignOverlays_SignsWithRelayKey(t *testing.T) {
 	require.Equal(t, "{}", ev.Content)
 	ev, err = wire.DecodeEvent(resp.GetEvents()[1], wire.DefaultLimits())
 	require.NoError(t, err)
-	require.Equal(t, now().Unix()+5, ev.CreatedAt, "created_at must respect the lower bound")
+	require.Equal(t, int64(5), ev.CreatedAt)
+}
+
+func TestSignOverlays_ReusesOnlyValidSignatures(t *testing.T) {
+	var keyErr error
+	s := relaykey.NewOverlays(nil, nostrtest.Key("relay"), func() error { return keyErr }, now)
+	req := &ingestv1.SignOverlaysRequest{}
+	for i := range 12 {
+		req.Overlays = append(req.Overlays, &ingestv1.Overlay{
+			Kind: 39005, Tags: []*ingestv1.OverlayTag{{Values: []string{"h", "lobby"}}},
+			Content: strings.Repeat("x", i%2), CreatedAt: int64(1 + i%3),
+		})
+	}
+	resp, err := s.SignOverlays(t.Context(), req)
+	require.NoError(t, err)
+	for i, want := range req.GetOverlays() {
+		ev, err := wire.DecodeEvent(resp.GetEvents()[i], wire.DefaultLimits())
+		require.NoError(t, err)
+		require.NoError(t, ev.Verify())
+		require.Equal(t, want.GetContent(), ev.Content)
+		require.Equal(t, want.GetCreatedAt(), ev.CreatedAt)
+	}
+	keyErr = keystate.ErrNotCurrent
+	_, err = s.SignOverlays(t.Context(), req)
+	require.ErrorIs(t, err, keystate.ErrNotCurrent)
 }
 
 func TestSignOverlays_RejectsInvalidRequests(t *testing.T) {

@@ -9,7 +9,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sort"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/access"
@@ -20,17 +21,6 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 	"github.com/apiary-relay/apiary/services/search/internal/timeline"
 )
-
-// Related events beyond these limits are omitted, oldest first, so that nobody can make a channel
-// unreadable by adding reactions or edits.
-const (
-	maxRelated      = 4000
-	maxRelatedBytes = 4 << 20
-)
-
-// relatedKinds change how another event is displayed. A related event that was deleted is erased, so a
-// page needs no deletions of related events.
-var relatedKinds = []nostr.Kind{nostr.KindDeletion, nostr.KindReaction, nostr.KindDeleteEvent, nostr.KindMessageEdit}
 
 // Request is a valid searchv1.ReadPageRequest.
 type Request struct {
@@ -58,10 +48,10 @@ type builder struct {
 	snapshot store.Snapshot
 	observe  store.Observer
 
-	page      *searchv1.ReadPageResponse
-	rows      []nostr.ID
-	included  map[nostr.ID]bool
-	bytesLeft int64
+	page *searchv1.ReadPageResponse
+	// rows includes the placeholders. targets are the events whose related events belong to the page.
+	rows, targets []nostr.ID
+	bytesLeft     int64
 }
 
 // Read returns a page. Only a request with History fails with fault.NotFound.
@@ -70,16 +60,19 @@ func Read(
 ) (*searchv1.ReadPageResponse, error) {
 	b := builder{
 		Request: req, snapshot: snapshot, observe: observe,
-		page: &searchv1.ReadPageResponse{}, included: map[nostr.ID]bool{}, bytesLeft: store.MaxPageBytes,
+		page: &searchv1.ReadPageResponse{}, bytesLeft: store.MaxPageBytes,
 	}
-	err := b.readRows(ctx)
-	if err == nil && req.Related {
-		err = b.readRelated(ctx)
+	if err := b.readRows(ctx); err != nil {
+		return nil, err
 	}
-	if err == nil && req.Summaries && len(b.rows) > 0 {
-		err = b.readThreads(ctx)
+	err := snapshot.End(ctx, func(batch *pgx.Batch) {
+		b.queueRelated(batch)
+		b.queueThreads(batch)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read related events and threads: %w", err)
 	}
-	return b.page, err
+	return b.page, nil
 }
 
 func (b *builder) readRows(ctx context.Context) error {
@@ -88,6 +81,9 @@ func (b *builder) readRows(ctx context.Context) error {
 		return b.readHistory(ctx)
 	case b.Window != nil:
 		return b.readWindow(ctx)
+	}
+	if !b.Thread.IsZero() {
+		b.targets = append(b.targets, b.Thread)
 	}
 	if _, err := b.queryWithAccess(ctx); err != nil || b.Replies == nil {
 		return err
@@ -101,16 +97,26 @@ func (b *builder) readRows(ctx context.Context) error {
 }
 
 func (b *builder) readHistory(ctx context.Context) error {
-	conn, err := b.snapshot.Conn(ctx)
-	if err != nil {
-		return err
-	}
-	found, err := timeline.Page(ctx, conn, b.Reader, *b.History, b.snapshot.Budget())
+	found, err := timeline.Page(ctx, b.snapshot, b.Reader, *b.History)
 	if err != nil {
 		return err
 	}
 	b.page = &searchv1.ReadPageResponse{Admitted: true, Readable: true, HasOlder: found.HasOlder, More: found.HasNewer}
-	return b.decodeRows(found.Messages)
+	for i, row := range found.List {
+		if row.Body != nil {
+			b.addRow(row.ID, row.Body)
+			continue
+		}
+		b.rows = append(b.rows, row.ID)
+		b.page.Placeholders = append(b.page.Placeholders,
+			&searchv1.Placeholder{Id: row.ID[:], Index: uint32(i), ArrivedAt: row.ArrivedAt})
+	}
+	if found.Root != nil && b.Related {
+		b.page.Related = append(b.page.Related, found.Root)
+		b.targets = append(b.targets, b.Thread)
+		b.bytesLeft -= int64(len(found.Root))
+	}
+	return nil
 }
 
 func (b *builder) readWindow(ctx context.Context) error {
@@ -156,86 +162,6 @@ func (b *builder) decodeRows(rows [][]byte) error {
 func (b *builder) addRow(id nostr.ID, raw []byte) {
 	b.page.Rows = append(b.page.Rows, raw)
 	b.rows = append(b.rows, id)
-	b.included[id] = true
+	b.targets = append(b.targets, id)
 	b.bytesLeft -= int64(len(raw))
-}
-
-// readRelated adds the related events of the rows and the root.
-func (b *builder) readRelated(ctx context.Context) (err error) {
-	b.bytesLeft = min(b.bytesLeft, maxRelatedBytes)
-	var root []nostr.ID
-	if !b.Thread.IsZero() {
-		root = []nostr.ID{b.Thread}
-	}
-	if b.History != nil && root != nil {
-		if root, err = b.addMatches(ctx, nostr.Filter{IDs: root}); err != nil {
-			return err
-		}
-	}
-	// Every reply names the root. A filter for the root alone uses an index that omits those replies.
-	_, err = b.addMatches(ctx, relatedTo(b.rows), relatedTo(root))
-	return err
-}
-
-// relatedTo selects the related events whose e tag names one of targets. Without targets, it selects none.
-func relatedTo(targets []nostr.ID) nostr.Filter {
-	tag := nostr.TagCondition{Name: 'e'}
-	for _, id := range targets {
-		tag.Values = append(tag.Values, id.String())
-	}
-	return nostr.Filter{Kinds: relatedKinds, Tags: []nostr.TagCondition{tag}}
-}
-
-// addMatches adds the channel's events that match any of filters to the related ones, and returns their IDs.
-func (b *builder) addMatches(ctx context.Context, filters ...nostr.Filter) (ids []nostr.ID, err error) {
-	var plans []plan.Plan
-	for _, f := range filters {
-		if b.Channel != "" {
-			f.Tags = append(f.Tags, nostr.TagCondition{Name: 'h', Values: []string{b.Channel}})
-		}
-		if p, ok := plan.Rows(&f, b.Reader, maxRelated, b.bytesLeft); ok {
-			plans = append(plans, p)
-		}
-	}
-	if len(plans) == 0 || b.bytesLeft <= 0 {
-		return nil, nil
-	}
-	_, results, err := b.snapshot.Query(ctx, b.Reader, nil, plans, b.observe)
-	if err != nil {
-		return nil, err
-	}
-	events := slices.Concat(results...)
-	sort.Slice(events, func(i, j int) bool { return events[i].Before(&events[j]) })
-	for _, e := range events[:min(len(events), maxRelated)] {
-		if b.bytesLeft <= 0 {
-			break
-		}
-		ids = append(ids, e.ID)
-		if !b.included[e.ID] {
-			b.included[e.ID] = true
-			b.page.Related = append(b.page.Related, e.Raw)
-			b.bytesLeft -= int64(len(e.Raw))
-		}
-	}
-	return ids, nil
-}
-
-func (b *builder) readThreads(ctx context.Context) error {
-	threads, err := b.snapshot.EndWithThreads(ctx, b.Reader, b.rows)
-	if err != nil {
-		return err
-	}
-	slices.SortFunc(threads, func(x, y store.Thread) int {
-		return slices.Index(b.rows, x.Root) - slices.Index(b.rows, y.Root)
-	})
-	for _, t := range threads {
-		thread := &searchv1.Thread{
-			Root: t.Root[:], Replies: t.Replies, Descendants: t.Descendants, LastReplyAt: t.LastReplyAt, SummaryAt: t.SummaryAt,
-		}
-		for _, key := range t.Participants {
-			thread.Participants = append(thread.Participants, key[:])
-		}
-		b.page.Threads = append(b.page.Threads, thread)
-	}
-	return nil
 }

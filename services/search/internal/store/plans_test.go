@@ -146,8 +146,7 @@ func statements(t *testing.T) []statement {
 		sql, args := c.page.statement(r, planLimit+1, MaxPageBytes).Command.SQL()
 		list = append(list, statement{c.name, 1, plan.Plan{SQL: sql, Args: args}})
 	}
-	sql, args := sqlThreads(threadsArgs{Reader: r, IDs: []nostr.ID{root}}).Command.SQL()
-	return append(list, statement{"thread_summaries", 2, plan.Plan{SQL: sql, Args: args}})
+	return list
 }
 
 // logScans matches the scans of events and tags in a normalized plan.

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
@@ -33,14 +32,19 @@ func (s *Store) InSnapshot(ctx context.Context, fn func(context.Context, Snapsho
 	})
 }
 
-// Conn returns the connection, within the transaction.
-func (s Snapshot) Conn(ctx context.Context) (*pgx.Conn, error) {
-	if !inTransaction(s.conn) {
-		if _, err := sqlBegin().Exec(ctx, s.conn); err != nil {
-			return nil, fmt.Errorf("begin snapshot: %w", err)
-		}
-	}
-	return s.conn, nil
+// Send runs the statements that queue adds, in one round trip.
+func (s Snapshot) Send(ctx context.Context, queue func(*pgx.Batch)) error {
+	b := s.newBatch()
+	queue(b)
+	return s.conn.SendBatch(ctx, b).Close()
+}
+
+// End is like Send, and also ends the transaction. It must be the last use of s.
+func (s Snapshot) End(ctx context.Context, queue func(*pgx.Batch)) error {
+	return s.Send(ctx, func(b *pgx.Batch) {
+		queue(b)
+		sqlCommit().Queue(b)
+	})
 }
 
 // Budget returns [Store.Budget].

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -13,80 +12,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
-
-// maxParticipants matches the limit in the thread summaries that ingest publishes.
-const maxParticipants = 10
-
-// Thread summarizes a thread.
-type Thread struct {
-	// Root is the root event's ID.
-	Root nostr.ID
-	// Replies counts direct replies. Descendants counts replies at any depth.
-	Replies, Descendants uint32
-	// LastReplyAt and SummaryAt are the created_at of the newest reply and last published summary.
-	LastReplyAt, SummaryAt int64
-	// Participants lists up to 10 authors of the newest 32 replies, most recent first.
-	Participants []nostr.PubKey
-}
-
-type threadsArgs struct {
-	access.Reader
-	IDs []nostr.ID
-}
-
-type threadsRow struct {
-	ID          nostr.ID
-	Replies     uint32
-	Descendants uint32
-	SummaryAt   int64
-	CreatedAt   int64
-	PubKey      nostr.PubKey
-}
-
-// sqlThreads selects the counts and newest replies of each readable root in @ids. The stored counts
-// include expired replies until they are purged, so those are subtracted. The counts are read first,
-// because most messages have no replies.
-var sqlThreads = stmt.Query[threadsArgs, threadsRow](access.ReaderCTE+`
-SELECT e.id, c.replies - x.replies AS replies, c.descendants - x.descendants AS descendants, c.summary_at,
-    r.created_at, r.pubkey
-FROM unnest(@ids::bytea[]) AS q (id)
-JOIN ingest.reply_counts_by_id(@community, q.id) AS c ON c.descendants > 0
-JOIN ingest.events_by_id(@community, c.id) AS e ON e.expires_at IS NULL OR e.expires_at > @now
-CROSS JOIN LATERAL (
-    SELECT count(*) FILTER (WHERE x.parent_id = e.id) AS replies, count(*) AS descendants FROM ingest.replies x
-    WHERE x.community_id = @community AND x.root_id = e.id AND x.expires_at <= @now
-) AS x
-CROSS JOIN LATERAL (
-    SELECT r.created_at, r.pubkey FROM ingest.replies r
-    WHERE r.community_id = @community AND r.root_id = e.id AND (r.expires_at IS NULL OR r.expires_at > @now)
-    ORDER BY r.created_at DESC, r.id DESC LIMIT 32
-) AS r
-WHERE `+access.VisibleEvent+`
-ORDER BY e.id, r.created_at DESC`, stmt.Uses("replies_expiring", "replies_root"))
-
-// EndWithThreads returns summaries for the roots that r can read and that have replies. It must be the last
-// use of s.
-func (s Snapshot) EndWithThreads(ctx context.Context, r access.Reader, roots []nostr.ID) (list []Thread, err error) {
-	b := s.newBatch()
-	sqlThreads(threadsArgs{Reader: r, IDs: roots}).QueueEach(b, func(row threadsRow) error {
-		if len(list) == 0 || list[len(list)-1].Root != row.ID {
-			list = append(list, Thread{
-				Root: row.ID, Replies: row.Replies, Descendants: row.Descendants,
-				LastReplyAt: row.CreatedAt, SummaryAt: row.SummaryAt,
-			})
-		}
-		last := &list[len(list)-1]
-		if len(last.Participants) < maxParticipants && !slices.Contains(last.Participants, row.PubKey) {
-			last.Participants = append(last.Participants, row.PubKey)
-		}
-		return nil
-	})
-	sqlCommit().Queue(b)
-	if err := s.conn.SendBatch(ctx, b).Close(); err != nil {
-		return nil, fmt.Errorf("read threads: %w", err)
-	}
-	return list, nil
-}
 
 // Page selects a page of replies.
 type Page struct {
@@ -243,8 +168,14 @@ type candidate struct {
 }
 
 // scan returns up to maxRows candidates after p's cursor.
-func (p *Page) scan(ctx context.Context, conn *pgx.Conn, r access.Reader, maxRows, maxBytes int) ([]candidate, error) {
-	found, err := p.statement(r, maxRows, maxBytes).All(ctx, conn)
+func (p *Page) scan(ctx context.Context, s Snapshot, r access.Reader, maxRows, maxBytes int) ([]candidate, error) {
+	var found []candidate
+	err := s.Send(ctx, func(b *pgx.Batch) {
+		p.statement(r, maxRows, maxBytes).QueueAll(b, func(list []candidate) error {
+			found = list
+			return nil
+		})
+	})
 	if err != nil {
 		return nil, fmt.Errorf("read replies: %w", err)
 	}
@@ -254,14 +185,10 @@ func (p *Page) scan(ctx context.Context, conn *pgx.Conn, r access.Reader, maxRow
 // Replies returns the JSON of a page of replies and reports whether another page follows. The page
 // ends early once it reaches 6 MiB.
 func (s Snapshot) Replies(ctx context.Context, r access.Reader, page Page) (raws [][]byte, more bool, err error) {
-	conn, err := s.Conn(ctx)
-	if err != nil {
-		return nil, false, err
-	}
 	next := page
 	bytesLeft := MaxPageBytes
 	for maxRows := page.Limit + 1; ; maxRows = min(2*maxRows, maxScanRows) {
-		found, err := next.scan(ctx, conn, r, maxRows, bytesLeft)
+		found, err := next.scan(ctx, s, r, maxRows, bytesLeft)
 		if err != nil {
 			return nil, false, err
 		}

@@ -49,7 +49,7 @@ var unreadLimits = map[string]any{
 }
 
 var (
-	isMessage = `e.kind = ANY (` + kindArray() + `)`
+	isMessage = `e.kind = ANY (` + messageKinds + `)`
 
 	// notAttribution is false if e names the user only as the owner of its workflow.
 	notAttribution = userTag(commitlog.AttributionTag) + ` <> ALL (e.tag_keys)`
@@ -97,8 +97,8 @@ var unreadFragments = map[string]any{
 	"everyone_tag": string(commitlog.EveryoneTag),
 	"channel_mask": commitlog.ChannelMask,
 	"edit_kind":    int(nostr.KindMessageEdit),
-	"end_of_time":  endOfTime,
-	"window":       window,
+	"end_of_time":  commitlog.MaxCreatedAt,
+	"window":       api.ArrivalWindow,
 }
 
 type unreadArgs struct {
@@ -122,7 +122,7 @@ var unreadText string
 var sqlUnread = stmt.Query[unreadArgs, unreadRow](unreadText,
 	stmt.Fragments(unreadLimits), stmt.Fragments(unreadFragments),
 	stmt.Uses("channel_members_pubkey", "group_members_pubkey", "read_positions_rewound", "event_tags_key",
-		"events_author", "events_arrival", "replies_newest", "replies_root"))
+		"events_author", "events_arrival", "replies_arrival"))
 
 // Unread summarizes what r, which has one key, has not read. channels, unless nil, limits the result
 // to those h values.

@@ -110,7 +110,7 @@ involved AS MATERIALIZED (
 
 -- The threads of those messages, and the threads that the user has chosen to follow, with their last replies.
 threads AS MATERIALIZED (
-    SELECT f.*, latest.id AS latest_id, latest.created_at AS active_at FROM (
+    SELECT f.*, latest.seq AS latest_seq, latest.pubkey AS latest_author, latest.arrived_at AS active_at FROM (
         SELECT channel_id, root_id, min(seq) AS first_seq, max(seq) AS last_seq, min(arrived_at) AS first_at FROM (
             SELECT channel_id, root_id, seq, arrived_at FROM involved WHERE is_message
             UNION ALL
@@ -123,8 +123,9 @@ threads AS MATERIALIZED (
         ) AS f GROUP BY channel_id, root_id
     ) AS f
     LEFT JOIN LATERAL (
-        SELECT r.id, r.created_at FROM ingest.replies r WHERE r.community_id = @community AND r.root_id = f.root_id
-        ORDER BY r.created_at DESC, r.id LIMIT 1
+        SELECT * FROM ingest.replies r
+        WHERE r.community_id = @community AND r.root_id = f.root_id AND r.arrived_at IS NOT NULL
+        ORDER BY r.arrived_at DESC, r.seq DESC LIMIT 1
     ) AS latest ON true
 ),
 
@@ -134,9 +135,8 @@ followed AS MATERIALIZED (
         greatest(p.arrived_at, CASE WHEN p.rewound_at IS NULL THEN t.first_at END) AS since
     FROM threads t
     CROSS JOIN LATERAL ({{position}}) AS p
-    CROSS JOIN ingest.events_by_id(@community, t.latest_id) AS e
-    WHERE t.latest_id IS NOT NULL AND (p.rewound_at IS NOT NULL OR t.last_seq > p.unfollowed_seq)
-    ORDER BY e.seq > p.seq AND e.pubkey <> @user DESC, t.active_at DESC LIMIT {{max_threads}}
+    WHERE t.latest_seq IS NOT NULL AND (p.rewound_at IS NOT NULL OR t.last_seq > p.unfollowed_seq)
+    ORDER BY t.latest_seq > p.seq AND t.latest_author <> @user DESC, t.active_at DESC LIMIT {{max_threads}}
 ),
 
 -- A sample of each timeline's unread messages. The newest give the count. If that reaches its limit, a
@@ -154,32 +154,27 @@ unread (channel_id, root_id, arrived_at, seq, id, mention) AS (
         ), oldest AS (
             SELECT e.arrived_at, e.seq, e.id, {{mentions_user}}
             FROM (SELECT * FROM arrivals ORDER BY arrived_at, seq LIMIT {{max_scan}}) AS e
-            WHERE {{unread_in_channel}} LIMIT {{max_count}}
+            WHERE {{unread_in_channel}} LIMIT 1
         )
         SELECT * FROM newest UNION ALL SELECT * FROM oldest WHERE (SELECT count(*) FROM newest) = {{max_count}}
     ) AS u
 
     UNION ALL
-    -- Replies are indexed by created_at, which can precede their arrival by the window.
     SELECT t.channel_id, t.root_id, u.* FROM followed t CROSS JOIN LATERAL (
-        WITH replies AS NOT MATERIALIZED (
-            SELECT r.id, r.created_at FROM ingest.replies r WHERE r.community_id = @community AND r.root_id = t.root_id
+        WITH arrivals AS NOT MATERIALIZED (
+            SELECT r.arrived_at, r.seq FROM ingest.replies r
+            WHERE r.community_id = @community AND r.root_id = t.root_id AND r.arrived_at IS NOT NULL
+                AND (r.arrived_at, r.seq) > (t.since, CASE WHEN t.since = t.arrived_at THEN t.seq ELSE 0 END)
         ), newest AS MATERIALIZED (
-            SELECT {{arrival}}, e.seq, e.id, {{mentions_user}} FROM (
-                SELECT id FROM replies WHERE created_at >= t.since - {{window}}
-                ORDER BY created_at DESC, id LIMIT {{max_scan}}
-            ) AS k
-            CROSS JOIN ingest.events_by_id(@community, k.id) AS e
+            SELECT k.arrived_at, k.seq, e.id, {{mentions_user}}
+            FROM (SELECT * FROM arrivals ORDER BY arrived_at DESC, seq DESC LIMIT {{max_scan}}) AS k
+            CROSS JOIN ingest.events_by_seq(@community, k.seq) AS e
             WHERE {{unread_in_thread}} LIMIT {{max_count}}
         ), oldest AS (
-            -- The second start is for a window with more replies than one scan examines.
-            SELECT sample.* FROM (VALUES (t.since - {{window}}), (t.since)) AS start (at) CROSS JOIN LATERAL (
-                SELECT {{arrival}}, e.seq, e.id, {{mentions_user}} FROM (
-                    SELECT id FROM replies WHERE created_at >= start.at ORDER BY created_at, id LIMIT {{max_scan}}
-                ) AS k
-                CROSS JOIN ingest.events_by_id(@community, k.id) AS e
-                WHERE {{unread_in_thread}} LIMIT {{max_count}}
-            ) AS sample
+            SELECT k.arrived_at, k.seq, e.id, {{mentions_user}}
+            FROM (SELECT * FROM arrivals ORDER BY arrived_at, seq LIMIT {{max_scan}}) AS k
+            CROSS JOIN ingest.events_by_seq(@community, k.seq) AS e
+            WHERE {{unread_in_thread}} LIMIT 1
         )
         SELECT * FROM newest UNION ALL SELECT * FROM oldest WHERE (SELECT count(*) FROM newest) = {{max_count}}
     ) AS u
@@ -222,7 +217,7 @@ FROM (
     SELECT channel_id, root_id, NULL, NULL, NULL, false, active_at, false FROM followed
     UNION ALL
     (SELECT channel_id, root_id, NULL, NULL, NULL, false, NULL, true FROM threads
-        WHERE latest_id IS NULL AND last_seq IS NOT NULL ORDER BY last_seq DESC LIMIT {{max_unanswered}})
+        WHERE latest_seq IS NULL AND last_seq IS NOT NULL ORDER BY last_seq DESC LIMIT {{max_unanswered}})
 ) AS u
 GROUP BY u.channel_id, u.root_id
 ORDER BY coalesce(max(u.arrived_at), max(u.active_at)) DESC, max(u.seq) DESC, u.root_id

@@ -6,23 +6,14 @@ import { memo, useState } from "react";
 import { Link } from "wouter";
 import { openProfile } from "../account/profile";
 import { AgentWork, ReplySteps } from "../agents";
-import {
-  authorOf,
-  type Event,
-  Kind,
-  parseObject,
-  tagValue,
-  tagValues,
-  threadSummaryKind,
-  webhookName,
-} from "../relay/events";
+import { authorOf, type Event, Kind, tagValue, tagValues, webhookName } from "../relay/events";
 import { currentVersion } from "../relay/media";
 import { me } from "../relay/session";
 import { PushNotice } from "../repositories/PushNotice";
 import { useOwner } from "../state/agents";
 import { type Channel, channelPath } from "../state/channels";
 import { namesMyGroup, useGroups } from "../state/groups";
-import { useAnnotations } from "../state/messages";
+import { useAnnotations, useThreadSummary } from "../state/messages";
 import { useUnsent } from "../state/outbox";
 import { usePeople, useProfile } from "../state/people";
 import { quotedId, withoutQuoteLink } from "../state/quotes";
@@ -74,18 +65,12 @@ function useMentionsMe(event: Event, edit = event): boolean {
   return candidatesIn(edit.content, [{ source: `@${name}` }, { source: npubEncode(me()) }]).length > 0;
 }
 
-function summaryOf(annotations: Event[]) {
-  return parseObject<{ descendant_count: number; last_reply_at: number; participants: string[] }>(
-    annotations.findLast(({ kind }) => kind === threadSummaryKind)?.content,
-  );
-}
-
 /**
  * Reports whether a message ends with a link to its thread. Text without a header would seem part
  * of it.
  */
 function useHasThreadLink(channel: Channel, id: string): boolean {
-  const { descendant_count: replies } = summaryOf(useAnnotations(channel.id, id));
+  const replies = useThreadSummary(channel.id, id)?.replies;
   const isWorking = useTurns(id).length > 0 && channel.type !== "direct";
   return Boolean(replies) || isWorking;
 }
@@ -110,7 +95,7 @@ export const Message = memo(function Message({ event, channel, inThread, follows
   const longPress = useLongPress(() => openMessageSheet({ message: event, channel, inThread }));
   // A tap also counts as hovering, and would press a button of the toolbar that it reveals.
   const [pointer, setPointer] = useState<string>();
-  const replies = !inThread && <ThreadLink root={event} annotations={annotations} />;
+  const replies = !inThread && <ThreadLink root={event} />;
   const content = isApproval ? (
     <ApprovalCard request={event} />
   ) : (
@@ -250,11 +235,11 @@ export function MessageBody({ event, edit, linked }: BodyProps) {
   );
 }
 
-function ThreadLink({ root, annotations }: { root: Event; annotations: Event[] }) {
-  const thread = summaryOf(annotations);
-  const count = thread.descendant_count;
+function ThreadLink({ root }: { root: Event }) {
+  const thread = useThreadSummary(tagValue(root, "h"), root.id);
+  const count = thread?.replies;
   const relayKey = usePeople((people) => people.relayKey);
-  const participants = (thread.participants ?? []).filter((pubkey) => pubkey !== relayKey);
+  const participants = (thread?.participants ?? []).filter((pubkey) => pubkey !== relayKey);
   if (!count && root.kind !== Kind.ForumPost) return null;
   return (
     <Link className="thread-link" to={channelPath(tagValue(root, "h"), root.id)}>
@@ -266,7 +251,7 @@ function ThreadLink({ root, annotations }: { root: Event; annotations: Event[] }
         </Group>
       )}
       {count ? plural(count, "reply", "replies") : "No replies yet"}
-      {Boolean(count) && thread.last_reply_at && (
+      {Boolean(count) && thread && (
         <Text span size="xs" fw={400} c="dimmed">
           {formatRecent(thread.last_reply_at)}
         </Text>

@@ -5,7 +5,7 @@ import type { Event } from "../relay/events";
 import { HttpError } from "../relay/http";
 import { type Anchor, History, maxRows, type Page } from "./history";
 import { deletionOf, fakeEvent, settle } from "./testing";
-import { isPlaceholder } from "./timeline";
+import { isPlaceholder, placeholder } from "./timeline";
 
 const ids = (rows: Event[]) => rows.map(({ id }) => id);
 
@@ -177,4 +177,16 @@ test("a deleted message with replies leaves a placeholder", async () => {
     history.rows.map((row) => [row.id, isPlaceholder(row)]),
     [["root", true]],
   );
+});
+
+test("a placeholder is an anchor, until its thread is gone", async () => {
+  const fetchPage = async ({ before }: Anchor) => {
+    if (before === "gone") throw new HttpError(404, "not found");
+    const entries = before ? [fakeEvent("older")] : [placeholder("gone", 1), placeholder("root", 2)];
+    return { entries, hasOlder: !before, hasNewer: false };
+  };
+  const history = new History({ channel: "a" }, { fetchPage, hasReplies: () => true });
+  await history.open();
+  await history.loadOlder();
+  assert.deepEqual(ids(history.rows), ["older", "root"]);
 });

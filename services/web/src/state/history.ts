@@ -26,7 +26,7 @@ export interface Page {
 }
 
 export interface Source {
-  /** Fails with status 404 if the anchor has been deleted. */
+  /** Fails with status 404 if the anchor has been deleted, and has left no placeholder. */
   fetchPage(anchor: Anchor): Promise<Page>;
   hasReplies(id: string): boolean;
 }
@@ -140,8 +140,7 @@ export class History {
 
   async #extend(side: "before" | "after"): Promise<void> {
     if (this.#request || !(side === "before" ? this.#page.hasOlder : this.#page.hasNewer)) return;
-    const anchors = this.#entries().filter((entry) => !isPlaceholder(entry));
-    const anchor = anchors.at(side === "before" ? 0 : -1);
+    const anchor = this.#entries().at(side === "before" ? 0 : -1);
     if (!anchor) return this.open();
     const add = ({ entries, hasOlder, hasNewer }: Page) => {
       const held = this.#page.entries;
@@ -157,7 +156,8 @@ export class History {
       () => this.source.fetchPage({ [side]: anchor.id }),
       add,
       () => {
-        this.#remove([anchor.id]);
+        this.#page = { ...this.#page, entries: without(this.#page.entries, [anchor]) };
+        this.#live = without(this.#live, [anchor]);
         return this.#extend(side);
       },
     );

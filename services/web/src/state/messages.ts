@@ -5,6 +5,7 @@ import { create } from "zustand";
 import { useShallow } from "zustand/shallow";
 import { batch, chunks } from "../relay/batch";
 import { type Event, Kind, tagValue, threadSummaryKind } from "../relay/events";
+import type { ThreadSummary } from "../relay/schema";
 import { me } from "../relay/session";
 import { subscribe } from "../relay/socket";
 import type { History } from "./history";
@@ -68,10 +69,10 @@ function update(channels: string[], changes: Partial<Feed>) {
 const historiesOf = (channel: string) => [...histories].filter(({ scope }) => scope.channel === channel);
 
 /** Records the reactions, edits, summaries and deletions among events, if the channel is loaded. */
-export function addEvents(channel: string, events: Event[]) {
+export function addEvents(channel: string, events: Event[], summaries?: ThreadSummary[]) {
   const open = historiesOf(channel);
   if (open.length === 0) return;
-  const timeline = applyEvents(feedOf(channel).timeline, events);
+  const timeline = applyEvents(feedOf(channel).timeline, events, summaries);
   update([channel], { timeline: prune(timeline, () => open.flatMap((history) => history.rows)) });
 }
 
@@ -125,6 +126,9 @@ export const useAnnotations = (channel: string, target: string) =>
   useFeed(channel, ({ timeline }) =>
     (timeline.annotations.get(target) ?? []).filter(({ id }) => !timeline.deleted.has(id)),
   );
+
+export const useThreadSummary = (channel: string, root: string) =>
+  useFeed(channel, ({ timeline }) => timeline.threads.get(root));
 
 /** Reports the stored events of watched channels, at least once. It returns a function to stop. */
 export function onChannelEvent(listener: (event: Event) => void) {

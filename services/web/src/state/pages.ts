@@ -3,15 +3,7 @@
 import type { Filter } from "nostr-tools/filter";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
 import { useStore } from "zustand";
-import {
-  type Event,
-  Kind,
-  messageKinds,
-  parseObject,
-  tagValue,
-  threadRoot,
-  threadSummaryKind,
-} from "../relay/events";
+import { type Event, Kind, tagValue } from "../relay/events";
 import { api, isTransient, query } from "../relay/http";
 import { backoffMs } from "../relay/retry";
 import { me } from "../relay/session";
@@ -19,12 +11,10 @@ import { type Anchor, History, type Page } from "./history";
 import { addEvents, attach, cachedHistory, feedOf, useFeed } from "./messages";
 import { useOutbox } from "./outbox";
 import { lookUp } from "./people";
-import { deletedBy, isRowOf, maxHuddleSeconds, placeholder, rowKinds, type Scope } from "./timeline";
+import { isRowOf, maxHuddleSeconds, placeholder, rowKinds, type Scope } from "./timeline";
 import { unreadIn, useUnreadLoaded, whenUnreadLoaded } from "./unread";
 
 const pageSize = 50;
-/** The relay accepts 128 filters in a query. */
-const maxDeletedRoots = 100;
 /** How far the clock of a huddle's starter can be ahead of the relay's. */
 const maxSkewSeconds = 900;
 
@@ -58,53 +48,28 @@ export async function fetchOutcomes(rows: Event[]): Promise<Event[]> {
   return filters.length > 0 ? query(...filters) : [];
 }
 
-/** Returns which of the deleted messages still have replies. */
-async function findOrphanedThreads(channel: string, deleted: string[]) {
-  const filters = deleted
-    .slice(0, maxDeletedRoots)
-    .map((id) => ({ "#h": [channel], "#e": [id], kinds: messageKinds, limit: 1 }));
-  return new Set(filters.length > 0 ? (await query(...filters)).map(threadRoot) : []);
-}
-
-/**
- * The relay does not keep a deleted message's place, so a channel's pages include the deletions, and
- * a thread without its first message is listed where that was deleted.
- */
 async function fetchPage({ channel, thread }: Scope, anchor: Anchor): Promise<Page> {
-  const kinds = thread
-    ? rowKinds
-    : [...rowKinds, Kind.Deletion, Kind.DeleteEvent, Kind.MessageEdit, Kind.SystemMessage];
-  const { messages, related, has_older, has_newer } = await api("POST /api/history", {
+  const kinds = thread ? rowKinds : [...rowKinds, Kind.MessageEdit, Kind.SystemMessage];
+  const { messages, placeholders, threads, related, has_older, has_newer } = await api("POST /api/history", {
     body: { channel, thread, kinds, limit: pageSize, ...anchor },
   });
   for (const { pubkey } of messages) lookUp(pubkey); // in one request, instead of one for each screenful
-  const [outcomes, orphaned] = await Promise.all([
-    fetchOutcomes(messages),
-    findOrphanedThreads(channel, messages.flatMap(deletedBy)),
-  ]);
-  addEvents(channel, [...related, ...outcomes, ...messages.filter(({ kind }) => kind === Kind.MessageEdit)]);
-  const placeholders = (event: Event) =>
-    deletedBy(event)
-      .filter((id) => orphaned.delete(id))
-      .map((id) => placeholder(id, event.created_at));
+  const edits = messages.filter(({ kind }) => kind === Kind.MessageEdit);
+  addEvents(channel, [...related, ...(await fetchOutcomes(messages)), ...edits], threads);
+  const entries: Event[] = [...messages];
+  for (const { id, index, arrived_at } of placeholders) entries.splice(index, 0, placeholder(id, arrived_at));
   return {
-    entries: messages.flatMap((event) => [event, ...placeholders(event)]),
+    entries,
     root: related.find(({ id }) => id === thread),
     hasOlder: has_older,
     hasNewer: has_newer,
   };
 }
 
-function hasReplies(channel: string, id: string): boolean {
-  const annotations = feedOf(channel).timeline.annotations.get(id);
-  const summary = annotations?.findLast(({ kind }) => kind === threadSummaryKind);
-  return Boolean(parseObject(summary?.content).descendant_count);
-}
-
 function createHistory(scope: Scope) {
   return new History(scope, {
     fetchPage: (anchor) => fetchPage(scope, anchor),
-    hasReplies: (id) => hasReplies(scope.channel, id),
+    hasReplies: (id) => Boolean(feedOf(scope.channel).timeline.threads.get(id)?.replies),
   });
 }
 

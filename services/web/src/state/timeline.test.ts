@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Kind } from "../relay/events";
+import { Kind, threadSummaryKind } from "../relay/events";
 import { deletionOf, fakeEvent } from "./testing";
 import { applyEvents, emptyTimeline, prune } from "./timeline";
 
@@ -26,4 +26,23 @@ test("pruning bounds a timeline, keeps the annotations of its rows, and restores
   assert.ok(pruned.annotations.size + pruned.deleted.size < 2100);
   assert.deepEqual(pruned.annotations.get("0"), [reactions[0]]);
   assert.deepEqual(pruned.annotations.get("1"), []);
+});
+
+test("the later summary of a thread wins, whether it came live or in a page", () => {
+  const tags = [
+    ["h", "a"],
+    ["e", "root"],
+  ];
+  const live = fakeEvent("live", {
+    kind: threadSummaryKind,
+    tags,
+    created_at: 5,
+    content: '{"descendant_count":2}',
+  });
+  for (const version of [4, 6]) {
+    const page = [{ root: "root", replies: 1, last_reply_at: 1, participants: [], version }];
+    const liveFirst = applyEvents(applyEvents(emptyTimeline, [live]), [], page);
+    assert.equal(liveFirst.threads.get("root")?.replies, version > 5 ? 1 : 2);
+    assert.deepEqual(applyEvents(applyEvents(emptyTimeline, [], page), [live]), liveFirst);
+  }
 });

@@ -12,6 +12,7 @@ import {
   threadRoot,
   threadSummaryKind,
 } from "../relay/events";
+import type { ThreadSummary } from "../relay/schema";
 import { me } from "../relay/session";
 
 /** Kinds that are always shown as rows, and that count as unread. */
@@ -53,12 +54,14 @@ export interface Scope {
 export const scopeKey = ({ channel, thread }: Scope) => `${channel} ${thread ?? ""}`;
 
 export interface Timeline {
-  /** Reactions, edits, thread summaries and the outcomes of approvals and huddles by their target, oldest first. */
+  /** Reactions, edits and the outcomes of approvals and huddles by their target, oldest first. */
   annotations: ReadonlyMap<string, Event[]>;
   deleted: ReadonlySet<string>;
+  /** The latest summary of each thread, by its root. */
+  threads: ReadonlyMap<string, ThreadSummary>;
 }
 
-export const emptyTimeline: Timeline = { annotations: new Map(), deleted: new Set() };
+export const emptyTimeline: Timeline = { annotations: new Map(), deleted: new Set(), threads: new Map() };
 
 /** Returns the events of both lists without duplicates, oldest first. */
 function merge(a: Event[], b: Event[]): Event[] {
@@ -99,8 +102,6 @@ function targetOf(event: Event): string | undefined {
       return tagValues(event, "e").at(-1);
     case Kind.MessageEdit:
       return tagValue(event, "e");
-    case threadSummaryKind: // a pin list has the same kind but no h tag
-      return tagValue(event, "h") ? tagValue(event, "e") : undefined;
     case Kind.ApprovalGranted:
     case Kind.ApprovalDenied:
       return tagValue(event, "d");
@@ -121,8 +122,16 @@ export function deletedBy(event: Event): string[] {
   return type === "message_deleted" && id ? [id] : [];
 }
 
-/** Adds events to a timeline. The relay has already authorized edits and deletions. */
-export function applyEvents(timeline: Timeline, events: Event[]): Timeline {
+function liveSummary(event: Event): ThreadSummary[] {
+  // A pin list has the same kind but no h tag.
+  if (event.kind !== threadSummaryKind || !tagValue(event, "h")) return [];
+  const content = parseObject<ThreadSummary & { descendant_count: number }>(event.content);
+  const { descendant_count: replies = 0, last_reply_at = 0, participants = [] } = content;
+  return [{ root: tagValue(event, "e"), replies, last_reply_at, participants, version: event.created_at }];
+}
+
+/** Adds events and a page's summaries to a timeline. The relay has already authorized edits and deletions. */
+export function applyEvents(timeline: Timeline, events: Event[], summaries: ThreadSummary[] = []): Timeline {
   const deleted = new Set(timeline.deleted);
   const annotations = new Map(timeline.annotations);
   for (const event of events) {
@@ -130,7 +139,11 @@ export function applyEvents(timeline: Timeline, events: Event[]): Timeline {
     if (target) annotations.set(target, merge(annotations.get(target) ?? [], [event]));
     for (const id of deletedBy(event)) deleted.add(id);
   }
-  return { annotations, deleted };
+  const threads = new Map(timeline.threads);
+  for (const summary of [...summaries, ...events.flatMap(liveSummary)]) {
+    if (summary.version > (threads.get(summary.root)?.version ?? -1)) threads.set(summary.root, summary);
+  }
+  return { annotations, deleted, threads };
 }
 
 /** The number of annotated and deleted events that a timeline keeps besides those of its rows. */
@@ -138,12 +151,19 @@ const maxRecent = 1000;
 
 /** Drops the oldest entries that no row refers to, once there are many. */
 export function prune(timeline: Timeline, rows: () => Event[]): Timeline {
-  if (timeline.annotations.size + timeline.deleted.size < 4 * maxRecent) return timeline;
+  if (timeline.annotations.size + timeline.deleted.size + timeline.threads.size < 5 * maxRecent)
+    return timeline;
   const held = new Set(
     rows().flatMap((row) => [row.id, tagValue(row, "d"), tagValue(row, "run"), huddleOf(row)]),
   );
+  const isKept = ([target]: [string, unknown], i: number, all: unknown[]) =>
+    held.has(target) || i >= all.length - maxRecent;
   const annotations = [...timeline.annotations]
-    .filter(([target], i, all) => held.has(target) || i >= all.length - maxRecent)
+    .filter(isKept)
     .map(([target, events]) => [target, events.filter(({ id }) => !timeline.deleted.has(id))] as const);
-  return { annotations: new Map(annotations), deleted: new Set([...timeline.deleted].slice(-maxRecent)) };
+  return {
+    annotations: new Map(annotations),
+    deleted: new Set([...timeline.deleted].slice(-maxRecent)),
+    threads: new Map([...timeline.threads].filter(isKept)),
+  };
 }

@@ -159,9 +159,8 @@ type Overlay struct {
 	Tags []*OverlayTag `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
 	// content is at most 16 KiB, or 128 KiB for a graph result.
 	Content string `protobuf:"bytes,3,opt,name=content,proto3" json:"content,omitempty"`
-	// min_created_at is a lower bound for created_at in Unix seconds. It keeps the overlay from
-	// being older than its previous version.
-	MinCreatedAt  int64 `protobuf:"varint,4,opt,name=min_created_at,json=minCreatedAt,proto3" json:"min_created_at,omitempty"`
+	// created_at is in Unix seconds. 0 means now.
+	CreatedAt     int64 `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -217,9 +216,9 @@ func (x *Overlay) GetContent() string {
 	return ""
 }
 
-func (x *Overlay) GetMinCreatedAt() int64 {
+func (x *Overlay) GetCreatedAt() int64 {
 	if x != nil {
-		return x.MinCreatedAt
+		return x.CreatedAt
 	}
 	return 0
 }
@@ -410,7 +409,7 @@ type SignMemberListRequest struct {
 	Channel string `protobuf:"bytes,3,opt,name=channel,proto3" json:"channel,omitempty"`
 	// brief reduces a truncated list of a channel to its owners and admins. A community's list is always brief.
 	Brief bool `protobuf:"varint,4,opt,name=brief,proto3" json:"brief,omitempty"`
-	// min_created_at is as in Overlay.
+	// min_created_at, in Unix seconds, keeps the list from being older than the stored one.
 	MinCreatedAt  int64 `protobuf:"varint,5,opt,name=min_created_at,json=minCreatedAt,proto3" json:"min_created_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -536,12 +535,13 @@ const file_apiary_ingest_v1_overlay_proto_rawDesc = "" +
 	"\x13GetRelayKeyResponse\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\"L\n" +
 	"\x13SignOverlaysRequest\x125\n" +
-	"\boverlays\x18\x01 \x03(\v2\x19.apiary.ingest.v1.OverlayR\boverlays\"\x8f\x01\n" +
+	"\boverlays\x18\x01 \x03(\v2\x19.apiary.ingest.v1.OverlayR\boverlays\"\x88\x01\n" +
 	"\aOverlay\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x120\n" +
 	"\x04tags\x18\x02 \x03(\v2\x1c.apiary.ingest.v1.OverlayTagR\x04tags\x12\x18\n" +
-	"\acontent\x18\x03 \x01(\tR\acontent\x12$\n" +
-	"\x0emin_created_at\x18\x04 \x01(\x03R\fminCreatedAt\"$\n" +
+	"\acontent\x18\x03 \x01(\tR\acontent\x12\x1d\n" +
+	"\n" +
+	"created_at\x18\x04 \x01(\x03R\tcreatedAt\"$\n" +
 	"\n" +
 	"OverlayTag\x12\x16\n" +
 	"\x06values\x18\x01 \x03(\tR\x06values\".\n" +

@@ -422,15 +422,17 @@ type ReadPageResponse struct {
 	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	// has_older is true if a timeline continues before the first row.
 	HasOlder bool `protobuf:"varint,3,opt,name=has_older,json=hasOlder,proto3" json:"has_older,omitempty"`
-	// related holds the newest reactions, edits and deletions. For the timeline of a thread, it
-	// starts with the root.
+	// related holds the newest reactions, edits and deletions. A timeline gets no deletions. For the
+	// timeline of a thread, it starts with the root.
 	Related [][]byte `protobuf:"bytes,4,rep,name=related,proto3" json:"related,omitempty"`
-	// threads has an entry for each row that has replies, in the order of the rows.
+	// threads has an entry for each row or placeholder that has replies, in their order.
 	Threads []*Thread `protobuf:"bytes,5,rep,name=threads,proto3" json:"threads,omitempty"`
 	// admitted is true if the principal has access to the community.
 	Admitted bool `protobuf:"varint,6,opt,name=admitted,proto3" json:"admitted,omitempty"`
 	// readable is true if the channel exists and the principal can read it.
-	Readable      bool `protobuf:"varint,7,opt,name=readable,proto3" json:"readable,omitempty"`
+	Readable bool `protobuf:"varint,7,opt,name=readable,proto3" json:"readable,omitempty"`
+	// placeholders belong to the timeline of a channel, and count toward its limit.
+	Placeholders  []*Placeholder `protobuf:"bytes,8,rep,name=placeholders,proto3" json:"placeholders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -514,6 +516,77 @@ func (x *ReadPageResponse) GetReadable() bool {
 	return false
 }
 
+func (x *ReadPageResponse) GetPlaceholders() []*Placeholder {
+	if x != nil {
+		return x.Placeholders
+	}
+	return nil
+}
+
+// Placeholder stands for the missing root of a thread that still has replies.
+type Placeholder struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// id is the root's ID, 32 bytes.
+	Id []byte `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// index is the number of rows and placeholders that precede it.
+	Index uint32 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	// arrived_at is when the thread began, in Unix seconds.
+	ArrivedAt     int64 `protobuf:"varint,3,opt,name=arrived_at,json=arrivedAt,proto3" json:"arrived_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Placeholder) Reset() {
+	*x = Placeholder{}
+	mi := &file_apiary_search_v1_page_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Placeholder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Placeholder) ProtoMessage() {}
+
+func (x *Placeholder) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_search_v1_page_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Placeholder.ProtoReflect.Descriptor instead.
+func (*Placeholder) Descriptor() ([]byte, []int) {
+	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Placeholder) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *Placeholder) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Placeholder) GetArrivedAt() int64 {
+	if x != nil {
+		return x.ArrivedAt
+	}
+	return 0
+}
+
 // Thread summarizes a thread.
 type Thread struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -527,7 +600,7 @@ type Thread struct {
 	LastReplyAt int64 `protobuf:"varint,4,opt,name=last_reply_at,json=lastReplyAt,proto3" json:"last_reply_at,omitempty"`
 	// participants lists up to 10 authors of the newest 32 replies, most recent first.
 	Participants [][]byte `protobuf:"bytes,5,rep,name=participants,proto3" json:"participants,omitempty"`
-	// summary_at is the created_at of the last published thread summary.
+	// summary_at is the created_at of the signed summary. It rises with each change of the thread.
 	SummaryAt     int64 `protobuf:"varint,6,opt,name=summary_at,json=summaryAt,proto3" json:"summary_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -535,7 +608,7 @@ type Thread struct {
 
 func (x *Thread) Reset() {
 	*x = Thread{}
-	mi := &file_apiary_search_v1_page_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -547,7 +620,7 @@ func (x *Thread) String() string {
 func (*Thread) ProtoMessage() {}
 
 func (x *Thread) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_page_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -560,7 +633,7 @@ func (x *Thread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Thread.ProtoReflect.Descriptor instead.
 func (*Thread) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{5}
+	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Thread) GetRoot() []byte {
@@ -637,7 +710,7 @@ const file_apiary_search_v1_page_proto_rawDesc = "" +
 	"\x10after_created_at\x18\x03 \x01(\x03R\x0eafterCreatedAt\x12\x19\n" +
 	"\bafter_id\x18\x04 \x01(\fR\aafterId\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12!\n" +
-	"\fnewest_first\x18\x06 \x01(\bR\vnewestFirst\"\xdd\x01\n" +
+	"\fnewest_first\x18\x06 \x01(\bR\vnewestFirst\"\xa0\x02\n" +
 	"\x10ReadPageResponse\x12\x12\n" +
 	"\x04rows\x18\x01 \x03(\fR\x04rows\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1b\n" +
@@ -645,7 +718,13 @@ const file_apiary_search_v1_page_proto_rawDesc = "" +
 	"\arelated\x18\x04 \x03(\fR\arelated\x122\n" +
 	"\athreads\x18\x05 \x03(\v2\x18.apiary.search.v1.ThreadR\athreads\x12\x1a\n" +
 	"\badmitted\x18\x06 \x01(\bR\badmitted\x12\x1a\n" +
-	"\breadable\x18\a \x01(\bR\breadable\"\xbf\x01\n" +
+	"\breadable\x18\a \x01(\bR\breadable\x12A\n" +
+	"\fplaceholders\x18\b \x03(\v2\x1d.apiary.search.v1.PlaceholderR\fplaceholders\"R\n" +
+	"\vPlaceholder\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\rR\x05index\x12\x1d\n" +
+	"\n" +
+	"arrived_at\x18\x03 \x01(\x03R\tarrivedAt\"\xbf\x01\n" +
 	"\x06Thread\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\fR\x04root\x12\x18\n" +
 	"\areplies\x18\x02 \x01(\rR\areplies\x12 \n" +
@@ -667,29 +746,31 @@ func file_apiary_search_v1_page_proto_rawDescGZIP() []byte {
 	return file_apiary_search_v1_page_proto_rawDescData
 }
 
-var file_apiary_search_v1_page_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_apiary_search_v1_page_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_apiary_search_v1_page_proto_goTypes = []any{
 	(*ReadPageRequest)(nil),  // 0: apiary.search.v1.ReadPageRequest
 	(*TimelineRows)(nil),     // 1: apiary.search.v1.TimelineRows
 	(*WindowRows)(nil),       // 2: apiary.search.v1.WindowRows
 	(*ReplyRows)(nil),        // 3: apiary.search.v1.ReplyRows
 	(*ReadPageResponse)(nil), // 4: apiary.search.v1.ReadPageResponse
-	(*Thread)(nil),           // 5: apiary.search.v1.Thread
-	(*v1.Principal)(nil),     // 6: apiary.common.v1.Principal
-	(*v1.Filter)(nil),        // 7: apiary.common.v1.Filter
+	(*Placeholder)(nil),      // 5: apiary.search.v1.Placeholder
+	(*Thread)(nil),           // 6: apiary.search.v1.Thread
+	(*v1.Principal)(nil),     // 7: apiary.common.v1.Principal
+	(*v1.Filter)(nil),        // 8: apiary.common.v1.Filter
 }
 var file_apiary_search_v1_page_proto_depIdxs = []int32{
-	6, // 0: apiary.search.v1.ReadPageRequest.principal:type_name -> apiary.common.v1.Principal
+	7, // 0: apiary.search.v1.ReadPageRequest.principal:type_name -> apiary.common.v1.Principal
 	1, // 1: apiary.search.v1.ReadPageRequest.timeline:type_name -> apiary.search.v1.TimelineRows
 	2, // 2: apiary.search.v1.ReadPageRequest.window:type_name -> apiary.search.v1.WindowRows
 	3, // 3: apiary.search.v1.ReadPageRequest.replies:type_name -> apiary.search.v1.ReplyRows
-	7, // 4: apiary.search.v1.WindowRows.filter:type_name -> apiary.common.v1.Filter
-	5, // 5: apiary.search.v1.ReadPageResponse.threads:type_name -> apiary.search.v1.Thread
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	8, // 4: apiary.search.v1.WindowRows.filter:type_name -> apiary.common.v1.Filter
+	6, // 5: apiary.search.v1.ReadPageResponse.threads:type_name -> apiary.search.v1.Thread
+	5, // 6: apiary.search.v1.ReadPageResponse.placeholders:type_name -> apiary.search.v1.Placeholder
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_page_proto_init() }
@@ -708,7 +789,7 @@ func file_apiary_search_v1_page_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_page_proto_rawDesc), len(file_apiary_search_v1_page_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

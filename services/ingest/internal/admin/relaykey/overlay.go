@@ -1,6 +1,7 @@
 package relaykey
 
 import (
+	"cmp"
 	"context"
 	"crypto/hkdf"
 	"crypto/sha256"
@@ -8,10 +9,13 @@ import (
 	"slices"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc/nostrpb"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
@@ -29,6 +33,9 @@ const (
 	maxGraphContent = 128 << 10
 )
 
+// maxSignatures is the size of the cache of signatures, which then takes about 15 MiB.
+const maxSignatures = 1 << 16
+
 var errCannotSign = fault.New(fault.Restricted, "the relay has no signing key")
 
 var allowedKinds = []uint32{
@@ -45,12 +52,15 @@ type Overlays struct {
 	key        *nostr.SecretKey
 	keyCurrent func() error
 	now        func() time.Time
+	// signatures holds those of thread summaries. An ID covers the key and all that is signed, so no entry goes stale.
+	signatures limit.Cache[nostr.ID, nostr.Sig]
 }
 
 // NewOverlays returns an Overlays. If key is nil, it signs nothing. While keyCurrent fails, it does
 // not use the key.
 func NewOverlays(db *events.Store, key *nostr.SecretKey, keyCurrent func() error, now func() time.Time) *Overlays {
-	return &Overlays{db: db, key: key, keyCurrent: keyCurrent, now: now}
+	signatures, _ := lru.New[nostr.ID, nostr.Sig](maxSignatures) // fails only for an invalid size
+	return &Overlays{db: db, key: key, keyCurrent: keyCurrent, now: now, signatures: signatures}
 }
 
 // GetRelayKey implements ingestv1.OverlayServiceServer.
@@ -101,13 +111,31 @@ func (s *Overlays) SignOverlays(
 		if err != nil {
 			return nil, err
 		}
-		ev.CreatedAt = max(s.now().Unix(), o.GetMinCreatedAt())
-		if err := ev.Sign(s.key); err != nil {
+		ev.CreatedAt = cmp.Or(o.GetCreatedAt(), s.now().Unix())
+		if err := s.sign(ev); err != nil {
 			return nil, fmt.Errorf("sign overlay: %w", err)
 		}
 		resp.Events = append(resp.Events, ev.AppendJSON(nil))
 	}
 	return resp, nil
+}
+
+// sign signs an unchanged thread summary only once. Other overlays have the current time, so they rarely repeat.
+func (s *Overlays) sign(ev *nostr.Event) error {
+	if ev.Kind != nostr.KindThreadSummary {
+		return ev.Sign(s.key)
+	}
+	ev.PubKey = s.key.PubKey()
+	ev.ID = ev.ComputeID()
+	if sig, ok := s.signatures.Get(ev.ID); ok {
+		ev.Sig = sig
+		return nil
+	}
+	if err := ev.Sign(s.key); err != nil {
+		return err
+	}
+	s.signatures.Add(ev.ID, ev.Sig)
+	return nil
 }
 
 // SignMemberList implements ingestv1.OverlayServiceServer.
@@ -154,17 +182,17 @@ func (s *Overlays) SignMemberList(
 // parseOverlay validates an overlay and converts it to an unsigned event.
 func parseOverlay(o *ingestv1.Overlay) (*nostr.Event, error) {
 	ev := &nostr.Event{Kind: nostr.Kind(o.GetKind()), Content: o.GetContent()}
-	limit := maxContent
+	maxBytes := maxContent
 	if isGraphResult(o) {
-		limit = maxGraphContent
+		maxBytes = maxGraphContent
 	}
 	switch {
 	case !slices.Contains(allowedKinds, o.GetKind()) && !isGraphResult(o):
 		return nil, fault.New(fault.Invalid, fmt.Sprintf("kind %d is not an overlay kind", o.GetKind()))
 	case len(o.GetTags()) > maxTags:
 		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many tags: %d (maximum %d)", len(o.GetTags()), maxTags))
-	case len(o.GetContent()) > limit:
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("content is %d bytes (maximum %d)", len(o.GetContent()), limit))
+	case len(o.GetContent()) > maxBytes:
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("content is %d bytes (maximum %d)", len(ev.Content), maxBytes))
 	}
 	for _, t := range o.GetTags() {
 		ev.Tags = append(ev.Tags, t.GetValues())

@@ -48,7 +48,7 @@ SELECT * FROM unnest(@communities::bigint[], @kinds::integer[], @pubkeys::bytea[
 ON CONFLICT (community_id, kind, pubkey, d) DO UPDATE SET created_at = excluded.created_at, id = excluded.id`)
 
 // reserve rejects the accepted entries that repeat or lose to a stored event, and reads the events
-// that the others replace or delete. It adds reactions and replies to their tables.
+// that the others replace or delete. It adds reactions to their table, and counts replies.
 func (t *transaction) reserve(ctx context.Context, conn *pgx.Conn) error {
 	var regular, addressed, deletions []*entry
 	var reactions reactionReservations

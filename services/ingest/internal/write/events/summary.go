@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/jackc/pgx/v5"
 
@@ -21,13 +22,17 @@ type threadRow struct {
 	H                    string
 	Replies, Descendants int
 	CreatedAt            *int64
+	ReplyID              nostr.ID
 	PubKey               nostr.PubKey
 }
+
+// recentReplies is the number of replies whose authors a summary considers.
+const recentReplies = 32
 
 // For each stored root, returns its channel, the number of counted replies that have expired by $3, and
 // one row for each of its newest unexpired replies.
 var sqlThreads = stmt.Query3[[]tenant.ID, [][]byte, int64, threadRow](`
-SELECT q.n, c.h, c.id, c.acl_version, x.replies, x.descendants, r.created_at, r.pubkey
+SELECT q.n, c.h, c.id, c.acl_version, x.replies, x.descendants, r.created_at, r.id AS reply_id, r.pubkey
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n)
 CROSS JOIN ingest.events_by_id(q.community_id, q.id) AS e
 CROSS JOIN ingest.channels_by_id(q.community_id, e.channel_id) AS c
@@ -36,11 +41,10 @@ CROSS JOIN LATERAL (
     WHERE x.community_id = q.community_id AND x.root_id = q.id AND x.expires_at <= $3
 ) AS x
 LEFT JOIN LATERAL (
-    SELECT r.created_at, r.pubkey FROM ingest.replies r
+    SELECT r.created_at, r.id, r.pubkey FROM ingest.replies r
     WHERE r.community_id = q.community_id AND r.root_id = q.id AND (r.expires_at IS NULL OR r.expires_at > $3)
-    ORDER BY r.created_at DESC, r.id DESC LIMIT 32
-) AS r ON true
-ORDER BY q.n, r.created_at DESC`, stmt.Uses("replies_expiring", "replies_root"))
+    ORDER BY r.created_at DESC, r.id DESC LIMIT `+strconv.Itoa(recentReplies)+`
+) AS r ON true`, stmt.Uses("replies_expiring", "replies_root"))
 
 // thread is a thread whose counts the transaction changed.
 type thread struct {
@@ -49,17 +53,22 @@ type thread struct {
 	at                   int64 // the summary's created_at
 	h                    string
 	channel              policy.Channel // zero if the root is no longer stored
-	last                 *int64         // created_at of the newest reply
-	participants         []nostr.PubKey
+	recent               []recentReply
+}
+
+type recentReply struct {
+	createdAt int64
+	id        nostr.ID
+	author    nostr.PubKey
 }
 
 // threadSummary is the content of a kind 39005 event. Participants lists the authors of recent
 // replies, newest first.
 type threadSummary struct {
-	ReplyCount      int      `json:"reply_count"`
-	DescendantCount int      `json:"descendant_count"`
-	LastReplyAt     *int64   `json:"last_reply_at"`
-	Participants    []string `json:"participants"`
+	ReplyCount      int            `json:"reply_count"`
+	DescendantCount int            `json:"descendant_count"`
+	LastReplyAt     *int64         `json:"last_reply_at"`
+	Participants    []nostr.PubKey `json:"participants"`
 }
 
 // recordThread records a thread's new counts.
@@ -86,24 +95,42 @@ func (t *transaction) queueThreads(b *pgx.Batch, roots []policy.EventKey) {
 		if th.channel.ID == 0 { // subtract expired replies once, on the thread's first row
 			th.replies -= row.Replies
 			th.descendants -= row.Descendants
+			th.at += int64(row.Descendants)
 		}
 		th.h = row.H
 		th.channel = policy.Channel{ID: row.ID, ACLVersion: row.ACLVersion}
 		if row.CreatedAt != nil {
-			th.add(*row.CreatedAt, row.PubKey)
+			th.recent = append(th.recent, recentReply{*row.CreatedAt, row.ReplyID, row.PubKey})
 		}
 		return nil
 	})
 }
 
-// add records a reply. Replies must be added newest first.
-func (th *thread) add(created int64, author nostr.PubKey) {
-	if th.last == nil {
-		th.last = &created
+// addToThreads adds the transaction's own replies, which sqlThreads cannot see yet.
+func (t *transaction) addToThreads(stored []*entry) {
+	for _, e := range stored {
+		if !e.isReply() {
+			continue
+		}
+		if th := t.threads[policy.EventKey{Community: e.Community, ID: e.Reply.Root}]; th != nil {
+			th.recent = append(th.recent, recentReply{e.Event.CreatedAt, e.Event.ID, e.Event.PubKey})
+		}
 	}
-	if len(th.participants) < policy.MaxParticipants && !slices.Contains(th.participants, author) {
-		th.participants = append(th.participants, author)
+}
+
+// summary must agree with what search reads for a window, so that one created_at has one content.
+func (th *thread) summary() threadSummary {
+	slices.SortFunc(th.recent, func(a, b recentReply) int {
+		return cmp.Or(cmp.Compare(b.createdAt, a.createdAt), slices.Compare(b.id[:], a.id[:]))
+	})
+	s := threadSummary{ReplyCount: th.replies, DescendantCount: th.descendants, Participants: []nostr.PubKey{}}
+	for _, r := range th.recent[:min(len(th.recent), recentReplies)] {
+		s.LastReplyAt = cmp.Or(s.LastReplyAt, &r.createdAt)
+		if len(s.Participants) < policy.MaxParticipants && !slices.Contains(s.Participants, r.author) {
+			s.Participants = append(s.Participants, r.author)
+		}
 	}
+	return s
 }
 
 // detachReplies removes messages from their threads before they are erased, so that up to limit
@@ -115,7 +142,7 @@ func (t *transaction) detachReplies(ctx context.Context, conn *pgx.Conn, list []
 		return nil
 	}
 	var roots []policy.EventKey
-	err := sqlEraseReplies(communities, ids, t.begunAt/1e6).Each(ctx, conn, func(c replyCount) error {
+	err := sqlEraseReplies(communities, ids).Each(ctx, conn, func(c replyCount) error {
 		if c.Root && len(roots) < limit {
 			roots = append(roots, c.EventKey)
 			t.recordThread(c.EventKey, c.Replies, c.Descendants, c.SummaryAt)
@@ -159,11 +186,7 @@ func (t *transaction) summaries() ([]*entry, error) {
 	})
 	list := make([]*entry, len(changed))
 	for i, th := range changed {
-		summary := threadSummary{th.replies, th.descendants, th.last, make([]string, len(th.participants))}
-		for k, p := range th.participants {
-			summary.Participants[k] = p.String()
-		}
-		content, err := json.Marshal(summary)
+		content, err := json.Marshal(th.summary())
 		if err != nil {
 			return nil, fmt.Errorf("encode thread summary: %w", err)
 		}

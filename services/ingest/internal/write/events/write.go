@@ -65,12 +65,14 @@ func (t *transaction) write(ctx context.Context, conn *pgx.Conn) error {
 		t.threads = nil // summaries are only for live subscribers
 		t.auditImport(stored)
 	}
+	t.addToThreads(stored)
 	summaries, err := t.summaries()
 	if err != nil {
 		return err
 	}
 	unstored := slices.Concat(summaries, t.due)
 	a := t.queueAppend(b, stored, unstored, nil)
+	queueInsertReplies(b, stored)
 	if err := t.queueRecords(b, stored); err != nil {
 		return err
 	}
