@@ -199,6 +199,35 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/ChannelPage'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/channels/{channel}/invites:
+    get:
+      operationId: ListChannelInvites
+      tags: [channel_invite]
+      summary: Lists a channel's unexpired invites, latest expiry first
+      description: 'There are at most 100. Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters: [{name: channel, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/ChannelInviteList'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/channels/{channel}/invites/{id}:
+    delete:
+      operationId: RevokeChannelInvite
+      tags: [channel_invite]
+      summary: Makes a channel's invite unusable
+      description: 'People who already used it remain members. Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters:
+        - {name: channel, in: path, required: true, schema: {type: string}}
+        - {name: id, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/channels/{channel}/members:
     get:
       operationId: ListChannelMembers
@@ -671,7 +700,7 @@ paths:
     delete:
       operationId: UnblockBlob
       tags: [media]
-      summary: Allows a blocked file to be uploaded again
+      summary: Allows a blocked file to be uploaded again, and serves it again unless it has been erased
       description: 'Caller: moderator.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters:
@@ -688,8 +717,8 @@ paths:
     put:
       operationId: BlockBlob
       tags: [media]
-      summary: Deletes a file and rejects further uploads of it
-      description: 'The file need not exist. Caller: moderator.'
+      summary: Hides a file, which is erased after 30 days, and rejects further uploads of it
+      description: 'The status is 404 unless the caller can read the file, or one of its readers has reported it. Caller: moderator.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: blob
@@ -902,7 +931,7 @@ paths:
       operationId: Offboard
       tags: [offboarding]
       summary: Bans people permanently, and revokes everything that acts for them
-      description: 'The caller must outrank each person, so only OffboardMember can offboard an owner. Either all of the people are offboarded, or none is. Lifting a ban restores the person''s membership, but not what was revoked. Repeating the call is harmless. Caller: moderator. Maximum body: 16 KiB.'
+      description: 'The caller must outrank each person, so only OffboardMember can offboard an owner. Either all of the people are offboarded, or none is. Memberships and roles stay, and count again if the ban is lifted. Repeating the call is harmless. Caller: moderator. Maximum body: 16 KiB.'
       security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
@@ -2474,6 +2503,60 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/OwnerInvite'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /operator/communities/ownerless:
+    get:
+      operationId: ListOwnerlessChannels
+      tags: [ownerless]
+      summary: Lists the channels that have no owner with access, by ID
+      description: 'A page has up to 1,000. Caller: operator.'
+      security: [{nip98: []}]
+      parameters:
+        - {name: host, in: query, schema: {type: string}}
+        - name: cursor
+          in: query
+          description: cursor is the previous page's Next.
+          schema: {type: string}
+        - name: limit
+          in: query
+          description: limit is capped at the default, which is 100 communities or 1,000 members.
+          schema: {type: integer}
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OwnerlessPage'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/ownerless/appoint:
+    post:
+      operationId: AppointChannelOwner
+      tags: [ownerless]
+      summary: Gives a channel that has no owner with access a new one, who can then read its history
+      description: 'The channel gets a notice. Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/Appointment'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/ownerless/delete:
+    post:
+      operationId: DeleteOwnerlessChannel
+      tags: [ownerless]
+      summary: Deletes a channel that has no owner with access, as its owner could
+      description: 'Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/OwnerlessRef'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /operator/communities/reconnect:
     post:
       operationId: ReconnectClients
@@ -2656,6 +2739,56 @@ paths:
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Transferred'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/trash:
+    get:
+      operationId: ListTrash
+      tags: [trash]
+      summary: Returns a page of what can be restored, with the latest deletion first
+      description: 'Caller: operator.'
+      security: [{nip98: []}]
+      parameters:
+        - {name: host, in: query, schema: {type: string}}
+        - name: cursor
+          in: query
+          description: cursor is the previous page's next.
+          schema: {type: string}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/TrashPage'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/trash/erase:
+    post:
+      operationId: EraseTrash
+      tags: [trash]
+      summary: Erases one item early
+      description: 'The status is 404 if the item is not in the trash, and 403 under a legal hold. Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/TrashRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/trash/restore:
+    post:
+      operationId: RestoreTrash
+      tags: [trash]
+      summary: Brings one item back
+      description: 'The status is 404 if the item is not in the trash. Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/TrashRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Restored'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /operator/communities/unarchive:
@@ -3327,6 +3460,18 @@ components:
       type: object
       required: [communities]
       description: AppliedDeclaration lists the declared communities in order, and then the communities that are no longer declared.
+    Appointment:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        channel: {type: string, description: channel is the channel's ID.}
+        owner:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: owner must be a member of the community, and not a guest, an agent or banned.
+      type: object
+      required: [channel, owner]
+      description: Appointment names a channel's new owner.
     Approval:
       properties:
         token:
@@ -3484,12 +3629,15 @@ components:
         role:
           type: string
           description: role is the caller's role in the channel. It is absent for a non-member.
+        stands_in:
+          type: boolean
+          description: stands_in is true if the caller has an owner's powers, because no owner of the channel has access.
         member_count:
           type: integer
-          description: member_count includes unclaimed imported authors.
+          description: member_count omits banned members and unclaimed imported authors, unless kind 39002 is truncated.
         has_guests:
           type: boolean
-          description: has_guests is true if a guest of the community can read the channel.
+          description: has_guests is true if a guest of the community can read the channel. It needs joined or id in the query.
         participants:
           items: {type: string, pattern: '^[0-9a-f]{64}$'}
           type: array
@@ -3497,6 +3645,20 @@ components:
       type: object
       required: [id, name, type, member_count]
       description: Channel describes a channel or a conversation to the caller.
+    ChannelInvite:
+      properties:
+        id: {type: string, description: id consists of 16 hex digits.}
+        created_by: {type: string, pattern: '^[0-9a-f]{64}$'}
+        expires_at: {type: integer, description: expires_at is in Unix seconds.}
+      type: object
+      required: [id, created_by, expires_at]
+      description: ChannelInvite describes an invite without its code, which the relay does not store.
+    ChannelInviteList:
+      properties:
+        invites: {items: {$ref: '#/components/schemas/ChannelInvite'}, type: array}
+      type: object
+      required: [invites]
+      description: ChannelInviteList lists a channel's invites.
     ChannelPage:
       properties:
         channels: {items: {$ref: '#/components/schemas/Channel'}, type: array}
@@ -4283,14 +4445,22 @@ components:
           items: {$ref: '#/components/schemas/Event'}
           type: array
           description: messages is in arrival order.
+        placeholders:
+          items: {$ref: '#/components/schemas/Placeholder'}
+          type: array
+          description: placeholders is in arrival order too. They count toward the limit, so a page can consist of them alone.
+        threads:
+          items: {$ref: '#/components/schemas/ThreadSummary'}
+          type: array
+          description: threads summarizes the replies to the messages and placeholders of a channel's top level.
         related:
           items: {$ref: '#/components/schemas/Event'}
           type: array
-          description: related holds the messages' reactions, edits, deletions and thread summaries, and a thread's root.
+          description: related holds a thread's root, and then the reactions and edits, newest first.
         has_older: {type: boolean}
         has_newer: {type: boolean}
       type: object
-      required: [messages, related, has_older, has_newer]
+      required: [messages, placeholders, threads, related, has_older, has_newer]
       description: HistoryPage is a part of a timeline.
     HistoryRequest:
       properties:
@@ -4302,14 +4472,14 @@ components:
         before:
           type: string
           pattern: ^[0-9a-f]{64}$
-          description: before, after and around are anchors. At most one may be set. Only around includes the anchor.
+          description: 'before, after and around are anchors: the ID of an event or a placeholder. At most one may be set. Only around includes the anchor.'
         after: {type: string, pattern: '^[0-9a-f]{64}$'}
         around: {type: string, pattern: '^[0-9a-f]{64}$'}
         limit: {type: integer}
         kinds:
           items: {type: integer}
           type: array
-          description: kinds defaults to [MessageKinds].
+          description: kinds defaults to [MessageKinds]. A channel's top level also has edits (40003) and system messages (40099). No other kind is part of a timeline.
       type: object
       required: [channel]
       description: HistoryRequest selects a page. Without an anchor, it selects the newest messages.
@@ -4329,7 +4499,7 @@ components:
         deleted_at:
           type: string
           format: date-time
-          description: deleted_at is when the event was deleted or replaced. It is absent if the event is still stored.
+          description: deleted_at is when the event was deleted or replaced. It is absent for any other event.
       type: object
       required: [event, received_at]
       description: HoldRecord is a signed event, and what the relay knows of it.
@@ -4373,7 +4543,7 @@ components:
           description: 'access says who can use the community. An owner chooses from allowed_access. Changed by: owner.'
         retention_days:
           type: integer
-          description: 'retention_days is how long messages and files are kept, or 0 for forever. Deletion starts an hour after a change. An owner chooses between min_retention_days and max_retention_days. Changed by: owner.'
+          description: 'retention_days is how long messages and files are kept, or 0 for forever. A shorter period starts after 7 days. An owner chooses between min_retention_days and max_retention_days. Changed by: owner.'
         agents:
           type: string
           description: 'agents is admit if a closed community admits its members'' agents (NIP-OA), or refuse. Changed by: owner.'
@@ -4388,7 +4558,7 @@ components:
           description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
         forbid_vanishing:
           type: boolean
-          description: 'forbid_vanishing refuses requests to erase all of a user''s events (NIP-62). Changed by: owner.'
+          description: 'forbid_vanishing refuses requests to erase all of a user''s events (NIP-62), and to delete an account. Until it is set, it is true exactly while the community is closed. Changed by: owner.'
         legal_hold:
           type: boolean
           description: 'legal_hold keeps deleted and replaced events for the operator''s export, until 30 days after it is turned off. It also pauses retention, and refuses vanishing and the community''s deletion. Changed by: owner.'
@@ -4838,7 +5008,7 @@ components:
         pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
         name:
           type: string
-          description: name can be empty. role is empty for a key that is not a member, such as a key with a temporary ban.
+          description: name can be empty. role is empty for a key that is not a member.
         role: {type: string}
       type: object
       required: [pubkey, name, role]
@@ -4848,7 +5018,7 @@ components:
         people:
           items: {$ref: '#/components/schemas/OffboardedKey'}
           type: array
-          description: people holds the current keys of the people, with the roles that they had.
+          description: people holds the current keys of the people, with their roles.
         revoked:
           items: {type: string}
           type: array
@@ -4891,11 +5061,6 @@ components:
         channel_name:
           type: string
           description: channel_name is the name of the channel of a repository, webhook or workflow.
-        successor:
-          type: string
-          pattern: ^[0-9a-f]{64}$
-          description: successor is the next owner of a channel. It is absent if nobody can inherit the channel.
-        successor_name: {type: string}
       type: object
       required: [type, id, name]
       description: Orphan is something whose owner is offboarded.
@@ -4933,6 +5098,39 @@ components:
       type: object
       required: [code]
       description: OwnerInvite is valid for a day.
+    OwnerlessChannel:
+      properties: {id: {type: string}, name: {type: string}, private: {type: boolean}}
+      type: object
+      required: [id, name, private]
+      description: OwnerlessChannel is an entry of an OwnerlessPage.
+    OwnerlessPage:
+      properties:
+        channels: {items: {$ref: '#/components/schemas/OwnerlessChannel'}, type: array}
+        next:
+          type: string
+          description: next is the cursor of the next page. It is absent on the last page.
+      type: object
+      required: [channels]
+      description: OwnerlessPage is a page of channels that have no owner with access.
+    OwnerlessRef:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        channel: {type: string, description: channel is the channel's ID.}
+      type: object
+      required: [channel]
+      description: OwnerlessRef selects a channel that has no owner with access.
+    PendingRetention:
+      properties:
+        starts_at:
+          type: integer
+          description: starts_at is when the shorter period starts, in Unix seconds.
+        previous_days:
+          type: integer
+          description: previous_days is the period until then, or 0 for forever.
+      type: object
+      required: [starts_at, previous_days]
+      description: PendingRetention describes the wait for a shorter retention period.
     PendingTransfer:
       properties:
         pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
@@ -4989,6 +5187,21 @@ components:
       type: object
       required: [pubkey]
       description: PersonRef selects a person in a community.
+    Placeholder:
+      properties:
+        id:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: id is the root's id.
+        index:
+          type: integer
+          description: index is the placeholder's position among the page's messages and placeholders together, starting at 0.
+        arrived_at:
+          type: integer
+          description: arrived_at is when the thread began, in Unix seconds.
+      type: object
+      required: [id, index, arrived_at]
+      description: Placeholder stands for the missing root of a thread that still has replies.
     PolicyAcceptance:
       properties:
         code: {type: string, description: code is the invite's code.}
@@ -5358,6 +5571,13 @@ components:
       type: object
       required: [resource, authorization_servers, scopes_supported]
       description: ResourceMetadata is the document of RFC 9728, section 2.
+    Restored:
+      properties:
+        warning:
+          type: string
+          description: warning says what did not come back with the item, if anything.
+      type: object
+      description: Restored is the result of a restore.
     Restriction:
       properties:
         pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
@@ -5566,7 +5786,7 @@ components:
           description: 'access says who can use the community. An owner chooses from allowed_access. Changed by: owner.'
         retention_days:
           type: integer
-          description: 'retention_days is how long messages and files are kept, or 0 for forever. Deletion starts an hour after a change. An owner chooses between min_retention_days and max_retention_days. Changed by: owner.'
+          description: 'retention_days is how long messages and files are kept, or 0 for forever. A shorter period starts after 7 days. An owner chooses between min_retention_days and max_retention_days. Changed by: owner.'
         agents:
           type: string
           description: 'agents is admit if a closed community admits its members'' agents (NIP-OA), or refuse. Changed by: owner.'
@@ -5581,7 +5801,7 @@ components:
           description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
         forbid_vanishing:
           type: boolean
-          description: 'forbid_vanishing refuses requests to erase all of a user''s events (NIP-62). Changed by: owner.'
+          description: 'forbid_vanishing refuses requests to erase all of a user''s events (NIP-62), and to delete an account. Until it is set, it is true exactly while the community is closed. Changed by: owner.'
         legal_hold:
           type: boolean
           description: 'legal_hold keeps deleted and replaced events for the operator''s export, until 30 days after it is turned off. It also pauses retention, and refuses vanishing and the community''s deletion. Changed by: owner.'
@@ -5653,7 +5873,7 @@ components:
           description: 'access says who can use the community. An owner chooses from allowed_access. Changed by: owner.'
         retention_days:
           type: integer
-          description: 'retention_days is how long messages and files are kept, or 0 for forever. Deletion starts an hour after a change. An owner chooses between min_retention_days and max_retention_days. Changed by: owner.'
+          description: 'retention_days is how long messages and files are kept, or 0 for forever. A shorter period starts after 7 days. An owner chooses between min_retention_days and max_retention_days. Changed by: owner.'
         agents:
           type: string
           description: 'agents is admit if a closed community admits its members'' agents (NIP-OA), or refuse. Changed by: owner.'
@@ -5668,7 +5888,7 @@ components:
           description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
         forbid_vanishing:
           type: boolean
-          description: 'forbid_vanishing refuses requests to erase all of a user''s events (NIP-62). Changed by: owner.'
+          description: 'forbid_vanishing refuses requests to erase all of a user''s events (NIP-62), and to delete an account. Until it is set, it is true exactly while the community is closed. Changed by: owner.'
         legal_hold:
           type: boolean
           description: 'legal_hold keeps deleted and replaced events for the operator''s export, until 30 days after it is turned off. It also pauses retention, and refuses vanishing and the community''s deletion. Changed by: owner.'
@@ -5712,6 +5932,9 @@ components:
           type: array
           description: declared names the settings that only the operator's declaration can change. It has sign_in for all of company sign-in. declared_in says where the declaration is kept. Only moderators see either.
         declared_in: {type: string}
+        pending_retention:
+          $ref: '#/components/schemas/PendingRetention'
+          description: pending_retention is present while retention_days has been shortened, and is not in force yet.
       type: object
       required: [editable]
       description: SettingsView is a community's settings as one caller sees them.
@@ -5858,6 +6081,23 @@ components:
       type: object
       required: [text]
       description: Text is a plaintext or a NIP-44 payload.
+    ThreadSummary:
+      properties:
+        root: {type: string, pattern: '^[0-9a-f]{64}$'}
+        replies: {type: integer, description: replies counts the replies at any depth.}
+        last_reply_at:
+          type: integer
+          description: last_reply_at is the created_at of the newest reply.
+        participants:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: participants lists up to 10 authors of the newest 32 replies, most recent first.
+        version:
+          type: integer
+          description: version rises with each change. A live summary (kind 39005) is newer if its created_at is higher.
+      type: object
+      required: [root, replies, last_reply_at, participants, version]
+      description: ThreadSummary describes the replies of a thread.
     Token:
       properties:
         id: {type: string}
@@ -5959,6 +6199,48 @@ components:
       type: object
       required: [community_id, new_owner_pubkey, status]
       description: Transferred is the result of a transfer.
+    TrashItem:
+      properties:
+        type: {$ref: '#/components/schemas/TrashType'}
+        id: {type: string}
+        channel_name:
+          type: string
+          description: channel_name is the name of the channel, or of the one that has the message or the repository.
+        deleted_at: {type: string, format: date-time}
+        deleted_by:
+          type: string
+          description: deleted_by is a public key in hex. It is absent if no key is known.
+      type: object
+      required: [type, id, deleted_at]
+      description: TrashItem describes an item without its content.
+    TrashPage:
+      properties:
+        items: {items: {$ref: '#/components/schemas/TrashItem'}, type: array}
+        next:
+          type: string
+          description: next continues the list. It is absent on the last page.
+      type: object
+      required: [items]
+      description: TrashPage holds up to 1,000 items.
+    TrashRequest:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        type: {$ref: '#/components/schemas/TrashType'}
+        id: {type: string}
+      type: object
+      required: [type, id]
+      description: TrashRequest selects an item in a community's trash.
+    TrashType:
+      type: string
+      enum: [channel, message, file, repository]
+      description: |-
+        TrashType is the type of an item in the trash.
+
+        - `channel` has the ID that h tags use.
+        - `message` is any event that a moderator has removed. It has the event's ID.
+        - `file` has its SHA-256 as its ID.
+        - `repository` has its name as its ID.
     TreeEntry:
       properties:
         name:

@@ -196,6 +196,46 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/channels/{channel}/invites": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists a channel's unexpired invites, latest expiry first
+         * @description There are at most 100. Caller: member.
+         */
+        get: operations["ListChannelInvites"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/channels/{channel}/invites/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Makes a channel's invite unusable
+         * @description People who already used it remain members. Caller: member.
+         */
+        delete: operations["RevokeChannelInvite"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/channels/{channel}/members": {
         parameters: {
             query?: never;
@@ -713,13 +753,13 @@ export interface paths {
         };
         get?: never;
         /**
-         * Deletes a file and rejects further uploads of it
-         * @description The file need not exist. Caller: moderator.
+         * Hides a file, which is erased after 30 days, and rejects further uploads of it
+         * @description The status is 404 unless the caller can read the file, or one of its readers has reported it. Caller: moderator.
          */
         put: operations["BlockBlob"];
         post?: never;
         /**
-         * Allows a blocked file to be uploaded again
+         * Allows a blocked file to be uploaded again, and serves it again unless it has been erased
          * @description Caller: moderator.
          */
         delete: operations["UnblockBlob"];
@@ -963,7 +1003,7 @@ export interface paths {
         put?: never;
         /**
          * Bans people permanently, and revokes everything that acts for them
-         * @description The caller must outrank each person, so only OffboardMember can offboard an owner. Either all of the people are offboarded, or none is. Lifting a ban restores the person's membership, but not what was revoked. Repeating the call is harmless. Caller: moderator. Maximum body: 16 KiB.
+         * @description The caller must outrank each person, so only OffboardMember can offboard an owner. Either all of the people are offboarded, or none is. Memberships and roles stay, and count again if the ban is lifted. Repeating the call is harmless. Caller: moderator. Maximum body: 16 KiB.
          */
         post: operations["Offboard"];
         delete?: never;
@@ -2684,6 +2724,66 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/operator/communities/ownerless": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists the channels that have no owner with access, by ID
+         * @description A page has up to 1,000. Caller: operator.
+         */
+        get: operations["ListOwnerlessChannels"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/operator/communities/ownerless/appoint": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Gives a channel that has no owner with access a new one, who can then read its history
+         * @description The channel gets a notice. Caller: operator. Maximum body: 128 KiB.
+         */
+        post: operations["AppointChannelOwner"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/operator/communities/ownerless/delete": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Deletes a channel that has no owner with access, as its owner could
+         * @description Caller: operator. Maximum body: 128 KiB.
+         */
+        post: operations["DeleteOwnerlessChannel"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/operator/communities/reconnect": {
         parameters: {
             query?: never;
@@ -2870,6 +2970,66 @@ export interface paths {
          * @description The previous owner becomes a member. Caller: operator. Maximum body: 128 KiB.
          */
         post: operations["TransferCommunity"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/operator/communities/trash": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns a page of what can be restored, with the latest deletion first
+         * @description Caller: operator.
+         */
+        get: operations["ListTrash"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/operator/communities/trash/erase": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Erases one item early
+         * @description The status is 404 if the item is not in the trash, and 403 under a legal hold. Caller: operator. Maximum body: 128 KiB.
+         */
+        post: operations["EraseTrash"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/operator/communities/trash/restore": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Brings one item back
+         * @description The status is 404 if the item is not in the trash. Caller: operator. Maximum body: 128 KiB.
+         */
+        post: operations["RestoreTrash"];
         delete?: never;
         options?: never;
         head?: never;
@@ -3529,6 +3689,15 @@ export interface components {
         AppliedDeclaration: {
             communities: components["schemas"]["AppliedCommunity"][];
         };
+        /** @description Appointment names a channel's new owner. */
+        Appointment: {
+            community_id?: string;
+            host?: string;
+            /** @description channel is the channel's ID. */
+            channel: string;
+            /** @description owner must be a member of the community, and not a guest, an agent or banned. */
+            owner: string;
+        };
         /** @description Approval is a request for a decision. Times are in Unix seconds. */
         Approval: {
             /**
@@ -3648,12 +3817,26 @@ export interface components {
             ttl?: number;
             /** @description role is the caller's role in the channel. It is absent for a non-member. */
             role?: string;
-            /** @description member_count includes unclaimed imported authors. */
+            /** @description stands_in is true if the caller has an owner's powers, because no owner of the channel has access. */
+            stands_in?: boolean;
+            /** @description member_count omits banned members and unclaimed imported authors, unless kind 39002 is truncated. */
             member_count: number;
-            /** @description has_guests is true if a guest of the community can read the channel. */
+            /** @description has_guests is true if a guest of the community can read the channel. It needs joined or id in the query. */
             has_guests?: boolean;
             /** @description participants is set only for conversations. */
             participants?: string[];
+        };
+        /** @description ChannelInvite describes an invite without its code, which the relay does not store. */
+        ChannelInvite: {
+            /** @description id consists of 16 hex digits. */
+            id: string;
+            created_by: string;
+            /** @description expires_at is in Unix seconds. */
+            expires_at: number;
+        };
+        /** @description ChannelInviteList lists a channel's invites. */
+        ChannelInviteList: {
+            invites: components["schemas"]["ChannelInvite"][];
         };
         /** @description ChannelPage is a page of channels. */
         ChannelPage: {
@@ -4192,7 +4375,11 @@ export interface components {
         HistoryPage: {
             /** @description messages is in arrival order. */
             messages: components["schemas"]["Event"][];
-            /** @description related holds the messages' reactions, edits, deletions and thread summaries, and a thread's root. */
+            /** @description placeholders is in arrival order too. They count toward the limit, so a page can consist of them alone. */
+            placeholders: components["schemas"]["Placeholder"][];
+            /** @description threads summarizes the replies to the messages and placeholders of a channel's top level. */
+            threads: components["schemas"]["ThreadSummary"][];
+            /** @description related holds a thread's root, and then the reactions and edits, newest first. */
             related: components["schemas"]["Event"][];
             has_older: boolean;
             has_newer: boolean;
@@ -4202,12 +4389,12 @@ export interface components {
             channel: string;
             /** @description thread is the ID of the thread's root, or zero for the top level. */
             thread?: string;
-            /** @description before, after and around are anchors. At most one may be set. Only around includes the anchor. */
+            /** @description before, after and around are anchors: the ID of an event or a placeholder. At most one may be set. Only around includes the anchor. */
             before?: string;
             after?: string;
             around?: string;
             limit?: number;
-            /** @description kinds defaults to [MessageKinds]. */
+            /** @description kinds defaults to [MessageKinds]. A channel's top level also has edits (40003) and system messages (40099). No other kind is part of a timeline. */
             kinds?: number[];
         };
         /** @description HoldPage holds up to 1,000 records, or about 2 MiB. */
@@ -4223,7 +4410,7 @@ export interface components {
             received_at: string;
             /**
              * Format: date-time
-             * @description deleted_at is when the event was deleted or replaced. It is absent if the event is still stored.
+             * @description deleted_at is when the event was deleted or replaced. It is absent for any other event.
              */
             deleted_at?: string;
         };
@@ -4253,7 +4440,7 @@ export interface components {
             default_channels?: string[];
             /** @description access says who can use the community. An owner chooses from allowed_access. Changed by: owner. */
             access?: components["schemas"]["Access"];
-            /** @description retention_days is how long messages and files are kept, or 0 for forever. Deletion starts an hour after a change. An owner chooses between min_retention_days and max_retention_days. Changed by: owner. */
+            /** @description retention_days is how long messages and files are kept, or 0 for forever. A shorter period starts after 7 days. An owner chooses between min_retention_days and max_retention_days. Changed by: owner. */
             retention_days?: number;
             /** @description agents is admit if a closed community admits its members' agents (NIP-OA), or refuse. Changed by: owner. */
             agents?: string;
@@ -4263,7 +4450,7 @@ export interface components {
             token_days?: number;
             /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
             key_export?: boolean;
-            /** @description forbid_vanishing refuses requests to erase all of a user's events (NIP-62). Changed by: owner. */
+            /** @description forbid_vanishing refuses requests to erase all of a user's events (NIP-62), and to delete an account. Until it is set, it is true exactly while the community is closed. Changed by: owner. */
             forbid_vanishing?: boolean;
             /** @description legal_hold keeps deleted and replaced events for the operator's export, until 30 days after it is turned off. It also pauses retention, and refuses vanishing and the community's deletion. Changed by: owner. */
             legal_hold?: boolean;
@@ -4576,13 +4763,13 @@ export interface components {
         /** @description OffboardedKey describes a key that an Offboarding concerns. */
         OffboardedKey: {
             pubkey: string;
-            /** @description name can be empty. role is empty for a key that is not a member, such as a key with a temporary ban. */
+            /** @description name can be empty. role is empty for a key that is not a member. */
             name: string;
             role: string;
         };
         /** @description Offboarding lists the consequences of offboarding people. It omits the private channels that the caller cannot read, and everything in them. */
         Offboarding: {
-            /** @description people holds the current keys of the people, with the roles that they had. */
+            /** @description people holds the current keys of the people, with their roles. */
             people: components["schemas"]["OffboardedKey"][];
             /** @description revoked names the kinds of things that stop acting for the people, such as "webhooks". It is the same for everyone, and does not say which of them a person has. */
             revoked: string[];
@@ -4609,9 +4796,6 @@ export interface components {
             name: string;
             /** @description channel_name is the name of the channel of a repository, webhook or workflow. */
             channel_name?: string;
-            /** @description successor is the next owner of a channel. It is absent if nobody can inherit the channel. */
-            successor?: string;
-            successor_name?: string;
         };
         /** @description OwnedCommunities lists the communities of one owner, except those that are being deleted. */
         OwnedCommunities: {
@@ -4639,6 +4823,32 @@ export interface components {
         /** @description OwnerInvite is valid for a day. */
         OwnerInvite: {
             code: string;
+        };
+        /** @description OwnerlessChannel is an entry of an OwnerlessPage. */
+        OwnerlessChannel: {
+            id: string;
+            name: string;
+            private: boolean;
+        };
+        /** @description OwnerlessPage is a page of channels that have no owner with access. */
+        OwnerlessPage: {
+            channels: components["schemas"]["OwnerlessChannel"][];
+            /** @description next is the cursor of the next page. It is absent on the last page. */
+            next?: string;
+        };
+        /** @description OwnerlessRef selects a channel that has no owner with access. */
+        OwnerlessRef: {
+            community_id?: string;
+            host?: string;
+            /** @description channel is the channel's ID. */
+            channel: string;
+        };
+        /** @description PendingRetention describes the wait for a shorter retention period. */
+        PendingRetention: {
+            /** @description starts_at is when the shorter period starts, in Unix seconds. */
+            starts_at: number;
+            /** @description previous_days is the period until then, or 0 for forever. */
+            previous_days: number;
         };
         /** @description PendingTransfer holds the tags of a kind 9035 request that waits for approval. */
         PendingTransfer: {
@@ -4681,6 +4891,15 @@ export interface components {
             community_id?: string;
             host?: string;
             pubkey: string;
+        };
+        /** @description Placeholder stands for the missing root of a thread that still has replies. */
+        Placeholder: {
+            /** @description id is the root's id. */
+            id: string;
+            /** @description index is the placeholder's position among the page's messages and placeholders together, starting at 0. */
+            index: number;
+            /** @description arrived_at is when the thread began, in Unix seconds. */
+            arrived_at: number;
         };
         /** @description PolicyAcceptance is a user's consent to a version of the join policy. */
         PolicyAcceptance: {
@@ -4924,6 +5143,11 @@ export interface components {
             authorization_servers: string[];
             scopes_supported: string[];
         };
+        /** @description Restored is the result of a restore. */
+        Restored: {
+            /** @description warning says what did not come back with the item, if anything. */
+            warning?: string;
+        };
         /** @description Restriction holds one user's ban, timeout or both. */
         Restriction: {
             pubkey: string;
@@ -5061,7 +5285,7 @@ export interface components {
             default_channels?: string[];
             /** @description access says who can use the community. An owner chooses from allowed_access. Changed by: owner. */
             access?: components["schemas"]["Access"];
-            /** @description retention_days is how long messages and files are kept, or 0 for forever. Deletion starts an hour after a change. An owner chooses between min_retention_days and max_retention_days. Changed by: owner. */
+            /** @description retention_days is how long messages and files are kept, or 0 for forever. A shorter period starts after 7 days. An owner chooses between min_retention_days and max_retention_days. Changed by: owner. */
             retention_days?: number;
             /** @description agents is admit if a closed community admits its members' agents (NIP-OA), or refuse. Changed by: owner. */
             agents?: string;
@@ -5071,7 +5295,7 @@ export interface components {
             token_days?: number;
             /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
             key_export?: boolean;
-            /** @description forbid_vanishing refuses requests to erase all of a user's events (NIP-62). Changed by: owner. */
+            /** @description forbid_vanishing refuses requests to erase all of a user's events (NIP-62), and to delete an account. Until it is set, it is true exactly while the community is closed. Changed by: owner. */
             forbid_vanishing?: boolean;
             /** @description legal_hold keeps deleted and replaced events for the operator's export, until 30 days after it is turned off. It also pauses retention, and refuses vanishing and the community's deletion. Changed by: owner. */
             legal_hold?: boolean;
@@ -5118,7 +5342,7 @@ export interface components {
             default_channels?: string[];
             /** @description access says who can use the community. An owner chooses from allowed_access. Changed by: owner. */
             access?: components["schemas"]["Access"];
-            /** @description retention_days is how long messages and files are kept, or 0 for forever. Deletion starts an hour after a change. An owner chooses between min_retention_days and max_retention_days. Changed by: owner. */
+            /** @description retention_days is how long messages and files are kept, or 0 for forever. A shorter period starts after 7 days. An owner chooses between min_retention_days and max_retention_days. Changed by: owner. */
             retention_days?: number;
             /** @description agents is admit if a closed community admits its members' agents (NIP-OA), or refuse. Changed by: owner. */
             agents?: string;
@@ -5128,7 +5352,7 @@ export interface components {
             token_days?: number;
             /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
             key_export?: boolean;
-            /** @description forbid_vanishing refuses requests to erase all of a user's events (NIP-62). Changed by: owner. */
+            /** @description forbid_vanishing refuses requests to erase all of a user's events (NIP-62), and to delete an account. Until it is set, it is true exactly while the community is closed. Changed by: owner. */
             forbid_vanishing?: boolean;
             /** @description legal_hold keeps deleted and replaced events for the operator's export, until 30 days after it is turned off. It also pauses retention, and refuses vanishing and the community's deletion. Changed by: owner. */
             legal_hold?: boolean;
@@ -5157,6 +5381,8 @@ export interface components {
             /** @description declared names the settings that only the operator's declaration can change. It has sign_in for all of company sign-in. declared_in says where the declaration is kept. Only moderators see either. */
             declared?: string[];
             declared_in?: string;
+            /** @description pending_retention is present while retention_days has been shortened, and is not in force yet. */
+            pending_retention?: components["schemas"]["PendingRetention"];
         };
         /** @description SignInFinish completes a sign-in. A state is accepted once. */
         SignInFinish: {
@@ -5263,6 +5489,18 @@ export interface components {
         Text: {
             text: string;
         };
+        /** @description ThreadSummary describes the replies of a thread. */
+        ThreadSummary: {
+            root: string;
+            /** @description replies counts the replies at any depth. */
+            replies: number;
+            /** @description last_reply_at is the created_at of the newest reply. */
+            last_reply_at: number;
+            /** @description participants lists up to 10 authors of the newest 32 replies, most recent first. */
+            participants: string[];
+            /** @description version rises with each change. A live summary (kind 39005) is newer if its created_at is higher. */
+            version: number;
+        };
         /** @description Token describes an API token or a session. Times are in Unix seconds. */
         Token: {
             id: string;
@@ -5337,6 +5575,40 @@ export interface components {
             status: string;
             previous_owner?: string;
         };
+        /** @description TrashItem describes an item without its content. */
+        TrashItem: {
+            type: components["schemas"]["TrashType"];
+            id: string;
+            /** @description channel_name is the name of the channel, or of the one that has the message or the repository. */
+            channel_name?: string;
+            /** Format: date-time */
+            deleted_at: string;
+            /** @description deleted_by is a public key in hex. It is absent if no key is known. */
+            deleted_by?: string;
+        };
+        /** @description TrashPage holds up to 1,000 items. */
+        TrashPage: {
+            items: components["schemas"]["TrashItem"][];
+            /** @description next continues the list. It is absent on the last page. */
+            next?: string;
+        };
+        /** @description TrashRequest selects an item in a community's trash. */
+        TrashRequest: {
+            community_id?: string;
+            host?: string;
+            type: components["schemas"]["TrashType"];
+            id: string;
+        };
+        /**
+         * @description TrashType is the type of an item in the trash.
+         *
+         *     - `channel` has the ID that h tags use.
+         *     - `message` is any event that a moderator has removed. It has the event's ID.
+         *     - `file` has its SHA-256 as its ID.
+         *     - `repository` has its name as its ID.
+         * @enum {string}
+         */
+        TrashType: "channel" | "message" | "file" | "repository";
         /** @description TreeEntry is an item in a directory. */
         TreeEntry: {
             /** @description name is a Go string literal, such as "b\xfcro.txt" with the quotes, if the name is not UTF-8 or starts with a quote. The segments of every path in requests and responses have this form. */
@@ -5642,6 +5914,7 @@ export type Alias = components['schemas']['Alias'];
 export type AliasRequest = components['schemas']['AliasRequest'];
 export type AppliedCommunity = components['schemas']['AppliedCommunity'];
 export type AppliedDeclaration = components['schemas']['AppliedDeclaration'];
+export type Appointment = components['schemas']['Appointment'];
 export type Approval = components['schemas']['Approval'];
 export type ApprovalList = components['schemas']['ApprovalList'];
 export type Archived = components['schemas']['Archived'];
@@ -5654,6 +5927,8 @@ export type AuditProof = components['schemas']['AuditProof'];
 export type Availability = components['schemas']['Availability'];
 export type Blocked = components['schemas']['Blocked'];
 export type Channel = components['schemas']['Channel'];
+export type ChannelInvite = components['schemas']['ChannelInvite'];
+export type ChannelInviteList = components['schemas']['ChannelInviteList'];
 export type ChannelPage = components['schemas']['ChannelPage'];
 export type Claim = components['schemas']['Claim'];
 export type Claimed = components['schemas']['Claimed'];
@@ -5749,10 +6024,15 @@ export type OwnedCommunities = components['schemas']['OwnedCommunities'];
 export type OwnedCommunity = components['schemas']['OwnedCommunity'];
 export type OwnedRef = components['schemas']['OwnedRef'];
 export type OwnerInvite = components['schemas']['OwnerInvite'];
+export type OwnerlessChannel = components['schemas']['OwnerlessChannel'];
+export type OwnerlessPage = components['schemas']['OwnerlessPage'];
+export type OwnerlessRef = components['schemas']['OwnerlessRef'];
+export type PendingRetention = components['schemas']['PendingRetention'];
 export type PendingTransfer = components['schemas']['PendingTransfer'];
 export type People = components['schemas']['People'];
 export type Person = components['schemas']['Person'];
 export type PersonRef = components['schemas']['PersonRef'];
+export type Placeholder = components['schemas']['Placeholder'];
 export type PolicyAcceptance = components['schemas']['PolicyAcceptance'];
 export type PolicyReceipt = components['schemas']['PolicyReceipt'];
 export type PostedMessage = components['schemas']['PostedMessage'];
@@ -5781,6 +6061,7 @@ export type Renamed = components['schemas']['Renamed'];
 export type Report = components['schemas']['Report'];
 export type Repository = components['schemas']['Repository'];
 export type ResourceMetadata = components['schemas']['ResourceMetadata'];
+export type Restored = components['schemas']['Restored'];
 export type Restriction = components['schemas']['Restriction'];
 export type Retention = components['schemas']['Retention'];
 export type RetentionChange = components['schemas']['RetentionChange'];
@@ -5809,6 +6090,7 @@ export type Tag = components['schemas']['Tag'];
 export type Tags = components['schemas']['Tags'];
 export type TestEmail = components['schemas']['TestEmail'];
 export type Text = components['schemas']['Text'];
+export type ThreadSummary = components['schemas']['ThreadSummary'];
 export type Token = components['schemas']['Token'];
 export type TokenList = components['schemas']['TokenList'];
 export type TokenRequest = components['schemas']['TokenRequest'];
@@ -5817,6 +6099,10 @@ export type TransferList = components['schemas']['TransferList'];
 export type TransferMode = components['schemas']['TransferMode'];
 export type TransferRequest = components['schemas']['TransferRequest'];
 export type Transferred = components['schemas']['Transferred'];
+export type TrashItem = components['schemas']['TrashItem'];
+export type TrashPage = components['schemas']['TrashPage'];
+export type TrashRequest = components['schemas']['TrashRequest'];
+export type TrashType = components['schemas']['TrashType'];
 export type TreeEntry = components['schemas']['TreeEntry'];
 export type Triggered = components['schemas']['Triggered'];
 export type Turn = components['schemas']['Turn'];
@@ -6125,6 +6411,53 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ChannelPage"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ListChannelInvites: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                channel: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChannelInviteList"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    RevokeChannelInvite: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                channel: string;
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
                 };
             };
             default: components["responses"]["Error"];
@@ -9612,6 +9945,83 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
+    ListOwnerlessChannels: {
+        parameters: {
+            query?: {
+                host?: string;
+                /** @description cursor is the previous page's Next. */
+                cursor?: string;
+                /** @description limit is capped at the default, which is 100 communities or 1,000 members. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OwnerlessPage"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    AppointChannelOwner: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Appointment"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    DeleteOwnerlessChannel: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OwnerlessRef"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
     ReconnectClients: {
         parameters: {
             query?: never;
@@ -9903,6 +10313,81 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Transferred"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ListTrash: {
+        parameters: {
+            query?: {
+                host?: string;
+                /** @description cursor is the previous page's next. */
+                cursor?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TrashPage"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    EraseTrash: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TrashRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    RestoreTrash: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TrashRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Restored"];
                 };
             };
             default: components["responses"]["Error"];
