@@ -72,6 +72,16 @@ test("search finds a conversation by its person, and names what it does not know
   await check(page, "search-operator", "does not understand during:march");
 });
 
+test("your own name opens a conversation with yourself", async ({ owner, newPage }) => {
+  const page = await openAs(await newPage(), await owner.addMember("Ben Ortiz"));
+  await button(page, "Jump to…").click();
+  await page.getByRole("option", { name: "Ben Ortiz" }).click();
+  await expect(page.getByRole("heading", { name: "Only you" })).toBeVisible();
+  await say(page, "buy milk");
+  await expect(message(page, "buy milk")).toHaveText(/buy milk/);
+  await expect(page.getByText(/Sending…|Not sent/)).toBeHidden();
+});
+
 test("a pasted log is folded", async ({ owner, newPage }) => {
   const page = await openAs(await newPage(), owner);
   await owner.publish(
@@ -86,10 +96,12 @@ test("a pasted log is folded", async ({ owner, newPage }) => {
   await expect(log).toContainText("request 399");
 });
 
-test("thousands of marks on one letter are not drawn", async ({ owner, newPage }) => {
+test("text that is slow to lay out is shortened or split", async ({ owner, newPage }) => {
   for (const mark of ["\u0301", "&#769;"]) await owner.publish(Kind.Chat, general, `a${mark.repeat(8000)}`);
   const page = await openAs(await newPage(), owner);
   await expect(page.locator("article .markdown")).toHaveText(Array(2).fill(`a${"\u0301".repeat(30)}`));
+  await owner.publish(Kind.Chat, general, `~~~\n${"aא".repeat(10_000)}\n~~~`);
+  await expect(page.locator("pre .text-split")).toHaveCount(4);
 });
 
 test("pasted text keeps the addresses of its links", async ({ owner, newPage }) => {

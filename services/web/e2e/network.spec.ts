@@ -62,7 +62,8 @@ test("an unsent message can be discarded, and a refusal is shown on every screen
   await owner.publish(Kind.PutUser, { h: "deal", p: sam.pubkey });
   const page = await open(await newPage({ permissions: ["clipboard-read", "clipboard-write"] }), sam);
   await link(page, "deal").click();
-  await expect(page.getByText("added you")).toBeVisible();
+  await expect(page.getByPlaceholder("Message #deal")).toBeVisible();
+  await expect(page.getByText("No messages yet")).toBeVisible();
   await page.context().setOffline(true);
   await say(page, "wrong channel");
   await say(page, "our last offer");

@@ -3,7 +3,8 @@
 import DOMPurify from "dompurify";
 import Slugger from "github-slugger";
 import { loadEmojiData } from "../state/customEmoji";
-import { allowedTags, decorateCodeBlocks, limitMarksIn } from "../ui/Markdown";
+import { limitLayout } from "../ui/fold";
+import { allowedTags, decorateCodeBlocks } from "../ui/Markdown";
 import { decode } from "./paths";
 
 const documentTags =
@@ -123,7 +124,7 @@ export function showDocument(container: HTMLElement, html: string, resolver: Res
   for (const link of root.querySelectorAll("a")) pointLink(link, resolver);
   for (const block of root.querySelectorAll<HTMLElement>("p, ul, ol, [data-slug]")) block.dir ||= "auto";
   root.querySelectorAll("blockquote").forEach(markAlert);
-  limitMarksIn(root);
+  limitLayout(root);
   decorateCodeBlocks(root);
   container.replaceChildren(root);
   void loadImages(images, resolver);

@@ -13,7 +13,6 @@ import type { Clock } from "../relay/timers";
 import { qualifiedName } from "./namesakes";
 import { type RetiredKeys, succession, withRetired } from "./retired";
 import type { SavedProfile } from "./savedProfiles";
-import { limitMarks } from "./words";
 
 /** Keeps the results of one lookup within the relay's limit. */
 export const maxLookupKeys = 500;
@@ -69,7 +68,7 @@ function parseProfile(event: Event): Profile {
   return {
     pubkey: event.pubkey,
     name: (text("display_name") || text("name") || unnamed(event.pubkey)).slice(0, 80),
-    about: limitMarks(text("about")),
+    about: text("about").slice(0, 4000),
     bot: fields.bot === true,
     picture: hash && `${hash}.thumb.jpg`,
     event,

@@ -39,10 +39,3 @@ const excessAccents = /([\p{M}\uff9e\uff9f]{30})[\p{M}\uff9e\uff9f]+/gu;
 /** Returns the same text for names that differ only in case, width or the encoding of accents. */
 export const foldName = (name: string) =>
   name.replace(excessAccents, "$1").normalize("NFKC").replaceAll("İ", "i").toLowerCase().replaceAll("ς", "σ");
-
-/** The characters that attach to the previous one, or that are invisible. */
-const attached = String.raw`[\p{M}\p{Cf}\p{Emoji_Modifier}\uff9e\uff9f]`;
-const excessMarks = new RegExp(`(${attached}{30})${attached}+`, "gu");
-
-/** Drops the marks of a letter after the 30th. A browser needs seconds to lay out thousands of them. */
-export const limitMarks = (text: string) => text.replace(excessMarks, "$1");

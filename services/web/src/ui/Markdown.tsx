@@ -6,10 +6,9 @@ import { isHex32 } from "../relay/events";
 import { relayUrl } from "../relay/http";
 import { me } from "../relay/session";
 import { channelPath } from "../state/channels";
-import { limitMarks } from "../state/words";
 import { showError } from "./actions";
 import { EmojiImage } from "./emoji";
-import { foldedPart } from "./fold";
+import { foldedPart, limitLayout } from "./fold";
 import { maxPageCost, parsingCost } from "./limits";
 import { type Markup, type Reference, type Syntax, toHtml } from "./markup";
 import { candidatesIn } from "./references";
@@ -49,7 +48,9 @@ async function highlight(elements: Iterable<Element>) {
       highlightInWorker({ text, language }, resolve),
     );
     if (!result || !code.isConnected) return;
-    if (result.html) code.innerHTML = result.html;
+    if (!result.html) continue;
+    code.innerHTML = result.html;
+    limitLayout(code);
   }
 }
 
@@ -82,13 +83,6 @@ function decorateCode(pre: HTMLElement) {
   if (lines > maxExpandedLines) block.append(expandButton(lines));
 }
 
-/** Applies limitMarks to parsed HTML, whose source can also spell a mark as an entity. */
-export function limitMarksIn(root: Node) {
-  const walker = document.createTreeWalker(root, NodeFilter.SHOW_TEXT);
-  for (let node = walker.nextNode(); node; node = walker.nextNode())
-    node.nodeValue = limitMarks(node.nodeValue ?? "");
-}
-
 /** Adds buttons and colors to the code blocks in sanitized HTML. */
 export function decorateCodeBlocks(root: DocumentFragment) {
   root.querySelectorAll("pre").forEach(decorateCode);
@@ -118,7 +112,7 @@ function render({ html, found }: Markup, onPerson: (pubkey: string) => void, slo
     RETURN_DOM_FRAGMENT: true,
   });
   if (!fragment) return new DocumentFragment();
-  limitMarksIn(fragment);
+  limitLayout(fragment);
   for (const block of fragment.children) {
     block.setAttribute("dir", block.tagName === "PRE" ? "ltr" : "auto");
     block.toggleAttribute("data-rtl", rightToLeft.test(block.textContent));
@@ -225,8 +219,9 @@ export function SourceCode({ text, language }: { text: string; language: string 
   useLayoutEffect(() => {
     const code = create("code", {
       className: `language-${language.replace(/\W/g, "")}`,
-      textContent: limitMarks(text),
+      textContent: text,
     });
+    limitLayout(code);
     container.current?.replaceChildren(code);
     if (text.length <= maxHighlightedLength) void highlight([code]);
   }, [text, language]);
