@@ -54,6 +54,9 @@ var channelInviteRows = []row{
 					break
 				}
 			}
+			if response == "" { // the channel is deleted
+				return false
+			}
 			var list api.ChannelInviteList
 			require.NoError(h, json.Unmarshal([]byte(response), &list))
 			require.NotEmpty(h, list.Invites, response)
