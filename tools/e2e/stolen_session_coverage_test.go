@@ -53,7 +53,7 @@ var notAttacks = map[string][]string{
 	"it controls an automation or a huddle, whose messages stay": {
 		"46030", "46031", "48103", "PUT /api/agents/{agent}", "DELETE /api/agents/{agent}",
 		"POST /api/turns/{turn}/stop", "POST /api/turns", "POST /api/turns/{turn}/progress",
-		"POST /api/turns/{turn}/finish", "POST /api/turns/{turn}/release", "POST /api/turns/{turn}/narrow",
+		"POST /api/turns/{turn}/finish", "POST /api/turns/{turn}/release",
 		"POST /api/turns/{turn}/remote", "POST /api/turn-approvals", "POST /api/turn-approvals/push",
 		"DELETE /api/webhooks/{id}", "POST /workflows/{id}/disable", "POST /workflows/{id}/enable",
 		"PUT /workflows/{id}/secrets/{name}", "DELETE /workflows/{id}/secrets/{name}",
@@ -82,7 +82,7 @@ func TestStolenSession_CoversEveryOperation(t *testing.T) {
 		}
 	}
 	commands := kind.List(func(r kind.Rules) bool { return r.Sender == kind.Command })
-	for _, k := range append(commands, nostr.KindDeletion, nostr.KindVanish) {
+	for _, k := range append(commands, nostr.KindDeletion, nostr.KindVanish, nostr.KindGitRepository) {
 		operations = append(operations, strconv.Itoa(int(k)))
 	}
 	covered := slices.Concat(slices.Collect(maps.Values(notAttacks))...)
