@@ -144,6 +144,7 @@ func TestTransfer_MovesAccessToTheNewKey(t *testing.T) {
 		require.Len(t, messages, 1)
 		require.Contains(t, messages[0].Content, "replaced the key")
 		for _, notice := range []*nostr.Event{notices[0], messages[0], f.stored(nostr.KindIdentityArchived, "", "p")[0]} {
+			f.must("new", nostr.KindReport, idTag(notice)) // the admin cannot read it
 			_, err := f.Moderation.Moderate(t.Context(),
 				moderation.Request{Community: f.Community, Actor: nostrtest.PubKey("admin")}, moderation.BanEvent(notice.ID))
 			require.ErrorContains(t, err, moderation.AnnouncementProtected.Message)

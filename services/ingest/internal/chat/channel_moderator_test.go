@@ -34,6 +34,7 @@ func TestModerator_ActsAsOwnerOfVisibleChannels(t *testing.T) {
 	h.mustReject("only owner can delete group", "mod", nostr.KindDeleteChannel)
 	h.PutMember(h.Community, "mod", policy.RoleAdmin)
 	h.mustSend("mod", nostr.KindDeleteChannel)
+	h.EmptyTrash()
 
 	require.True(t, h.Submit(h.Command(h.Community, "bob", nostr.KindOpenConversation, storetest.P("mod"))).Accepted())
 	var conversation string

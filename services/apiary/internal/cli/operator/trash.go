@@ -50,12 +50,9 @@ func (c *trashListCmd) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	rows := [][]any{{"TYPE", "ID", "CHANNEL", "DELETED", "BY"}}
-	for _, item := range items {
-		deleted := item.DeletedAt.UTC().Format(time.RFC3339)
-		rows = append(rows, []any{item.Type, item.ID, command.Printable(item.ChannelName), deleted, item.DeletedBy})
-	}
-	return env.Table(command.Fields{"host": c.Host, "items": items}, rows)
+	return command.List(env, items, []any{"TYPE", "ID", "CHANNEL", "DELETED", "BY"}, func(item api.TrashItem) []any {
+		return []any{item.Type, item.ID, command.Printable(item.ChannelName), date(item.DeletedAt.UTC()), item.DeletedBy}
+	})
 }
 
 type trashRestoreCmd struct {
