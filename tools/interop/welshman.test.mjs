@@ -6,7 +6,7 @@ import { AuthStatus, Pool, SocketAdapter, diff, publishOne, requestOne } from '@
 import * as util from '@welshman/util'
 import { finalizeEvent } from 'nostr-tools/pure'
 import { until } from './apiary.mjs'
-import { User, listen, within } from './client.mjs'
+import { User, within } from './client.mjs'
 import { readURL, writeURL } from './relays.mjs'
 
 const relay = util.normalizeRelayUrl(writeURL)
@@ -102,11 +102,15 @@ describe('Welshman', () => {
   it('keeps a reply to a private thread private', async () => {
     const { h } = await ann.createRoom({ isPrivate: true })
     const thread = await ann.send(util.makeEvent(util.THREAD, { tags: [['h', h]] }))
-    const live = await listen(await ann.connect(readURL), [{ kinds: [util.COMMENT], '#h': [h] }])
+    // nostr-tools does not pass an event without the h tag to onevent.
+    const live = []
+    const receivedEvent = (_, id) => live.push(id)
+    const reader = await ann.connect(readURL)
+    await new Promise((oneose) => reader.subscribe([{ kinds: [util.COMMENT], '#h': [h] }], { receivedEvent, oneose }))
     const reply = await ann.send(util.makeEvent(util.COMMENT, { content: 'secret', tags: [['E', thread.id]] }))
     const replies = { kinds: [util.COMMENT], '#E': [thread.id] }
     assert.deepEqual(await bob.load(replies), [])
     assert.equal((await ann.load(replies)).length, 1)
-    assert.equal((await live.next()).id, reply.id)
+    await until('the live reply', () => live.includes(reply.id))
   })
 })

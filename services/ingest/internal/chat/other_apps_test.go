@@ -72,7 +72,7 @@ func TestJoin_NeedsNoCodeInAnOpenCommunity(t *testing.T) {
 	require.Equal(t, fault.Duplicate, f.Send("bob", nostr.KindRelayJoinRequest, "", empty).Reason)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.community_members WHERE pubkey = $1`, storetest.Key("bob")))
 	require.Equal(t, membership.InviteInvalid,
-		f.Submit(f.Command(f.NewClosedCommunity(), "bob", nostr.KindRelayJoinRequest, empty)))
+		f.Submit(f.Command(f.NewClosedCommunity(), "outsider", nostr.KindRelayJoinRequest, empty)))
 	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("bob")))
 	require.Equal(t, policy.Banned, f.Send("bob", nostr.KindRelayJoinRequest, "", empty))
 }
