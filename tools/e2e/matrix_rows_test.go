@@ -34,7 +34,7 @@ var matrixExemptions = map[string][]string{
 	"it acts only on the caller's own turn, which TestHostedAgents checks": {
 		"POST /api/turns/{turn}/progress", "POST /api/turns/{turn}/finish", "POST /api/turns/{turn}/stop",
 		"POST /api/turn-approvals", "GET /api/turn-approvals/{id}", "POST /api/turn-approvals/push",
-		"POST /api/turns/{turn}/release", "POST /api/turns/{turn}/remote", "POST /api/turns/{turn}/narrow",
+		"POST /api/turns/{turn}/release", "POST /api/turns/{turn}/remote",
 	},
 	"it is public": {
 		"GET /sw.js", "GET /manifest.webmanifest",

@@ -140,7 +140,7 @@ var statements sync.Map
 // shapes yields every reachable shape. It enumerates field combinations as the bits of a number.
 func shapes(yield func(Shape) bool) {
 	for d := range numDrivers {
-		for i := range 1024 * 3 {
+		for i := range 1024 * 6 {
 			s := Shape{
 				Driver: d, MultiValue: i&1 != 0, Tags: i&2 != 0, Channel: i&4 != 0, Audience: i&8 != 0,
 				Stepped: i&16 != 0, Paged: i&32 != 0, TopLevel: i&64 != 0, ByKind: i&128 != 0, ByAuthor: i&256 != 0,
