@@ -112,6 +112,7 @@ var events = map[string]event{
 	"in deleted":       {kind: nostr.KindChat, author: "member", channel: "deleted"},
 
 	"expired in lobby":          {kind: nostr.KindChat, channel: "lobby", author: "member", expires: now},
+	"hidden in lobby":           {kind: nostr.KindChat, channel: "lobby", author: "member", expires: -future},
 	"expiring in lobby":         {kind: nostr.KindChat, channel: "lobby", author: "member", age: 1, expires: future},
 	"before vanishing in lobby": {kind: nostr.KindChat, channel: "lobby", author: "vanished", age: 1},
 	"after vanishing in lobby":  {kind: nostr.KindChat, channel: "lobby", author: "vanished"},
@@ -167,7 +168,7 @@ type community struct {
 
 	uploads                map[pair]int64 // the time of the signature
 	attached, channelFiles map[string]bool
-	blocked                map[string]bool // files that a legal hold keeps
+	blocked                map[string]bool // files in the trash
 }
 
 func newCommunity(name, mode string) *community {

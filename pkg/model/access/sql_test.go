@@ -307,9 +307,7 @@ var schemaProbes = []probe{
 	{
 		name:  "media.live_blobs",
 		query: forUsers(allFiles, `(mc.id, f.sha256) IN (SELECT community_id, sha256 FROM media.live_blobs)`),
-		want: func(c *community, _, file string) any {
-			return slices.ContainsFunc(users, func(user string) bool { return c.uploaded(user, file) })
-		},
+		want:  isLiveFile,
 	},
 	{
 		name: "media.repository_members",
@@ -320,7 +318,7 @@ var schemaProbes = []probe{
 	},
 }
 
-var probes = slices.Concat(keyProbes, banProbes, readerProbes, schemaProbes)
+var probes = slices.Concat(keyProbes, banProbes, moderationProbes, readerProbes, schemaProbes)
 
 type querier interface {
 	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)

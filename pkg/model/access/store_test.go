@@ -43,6 +43,7 @@ CREATE TABLE public.readers (name text, keys bytea[])`)
 		insertDirectory(b, c)
 		insertChannels(b, c)
 		insertMedia(b, c)
+		insertReports(b, c)
 		insertSubscribers(b, c)
 		for name, e := range events {
 			insertEvent(b, c, name, e)

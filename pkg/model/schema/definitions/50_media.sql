@@ -179,7 +179,7 @@ CROSS JOIN LATERAL (
     WHERE c.community_id = t.community_id AND c.id = t.id AND c.expires_at > now() AND 'repos:read' = ANY (c.scopes)
 ) AS readable
 CROSS JOIN LATERAL (
-    SELECT * FROM media.repositories r
+    SELECT r.name, r.owner, r.head, r.channel_id, r.refs FROM media.repositories r
     WHERE r.channel_id = readable.id AND r.community_id = t.community_id AND r.orphaned_at IS NULL OFFSET 0) AS r
 CROSS JOIN LATERAL (
     SELECT h, visibility FROM ingest.channels WHERE community_id = t.community_id AND id = r.channel_id OFFSET 0) AS ch

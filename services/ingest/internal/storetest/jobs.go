@@ -2,10 +2,10 @@ package storetest
 
 import (
 	"context"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/trash"
@@ -41,7 +41,9 @@ func (f *Fixture) Trash() *trash.Server {
 func (f *Fixture) EmptyTrash() {
 	f.T.Helper()
 	f.drain(func(ctx context.Context, limit int) (int, error) {
-		return f.Trash().Sweep(ctx, clock.Assume(time.Now().Add(time.Minute)), limit)
+		now, err := clock.Now(ctx, f.Events.Pool)
+		require.NoError(f.T, err)
+		return f.Trash().Sweep(ctx, now.Add(api.TrashPeriod), limit)
 	})
 }
 

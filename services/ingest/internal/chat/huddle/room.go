@@ -71,10 +71,11 @@ type unentitledArgs struct {
 }
 
 // sqlUnentitled returns the members of the backing channel who may not take part, however they became
-// members. They could otherwise go on reading the huddle's chat and transcript.
+// members. They could otherwise go on reading the huddle's chat and transcript. Deleting the parent removes
+// nobody, because its restore could not add them again.
 var sqlUnentitled = stmt.Query[unentitledArgs, nostr.PubKey](`
 SELECT m.pubkey FROM ingest.huddles r
-CROSS JOIN ingest.channels_by_id(@community, r.parent_id) AS p
+JOIN ingest.channels_by_id(@community, r.parent_id) AS p ON p.deleted_at IS NULL
 CROSS JOIN LATERAL (
     SELECT * FROM ingest.channel_members m WHERE m.community_id = @community AND m.channel_id = r.channel_id OFFSET 0)
         AS m
