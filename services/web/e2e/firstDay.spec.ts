@@ -109,7 +109,7 @@ test("an emptied canvas is restored, and its tasks are ticked", async ({ owner, 
   await button(page, "Versions").click();
   await check(page, "canvas-versions", "30 characters");
   await page.getByText("30 characters").click();
-  await check(page, "canvas-restore", "an earlier version");
+  await check(page, "canvas-restore", "Earlier version");
   await button(page, "Restore").click();
   await page.getByRole("checkbox", { name: "Ship" }).check();
   await page.getByRole("checkbox", { name: "Sign" }).check();

@@ -109,7 +109,7 @@ function Waiting() {
     if (replaced) stopWaiting();
   }, [replaced]);
   return (
-    <Welcome title="Send this code to an admin" subtitle="Your account opens here once they have used it.">
+    <Welcome title="Send this code to an admin" subtitle="Your account will then open here.">
       <Async result={code}>{(value) => <CopyField label="Recovery code" value={value} />}</Async>
       <Text>
         Tell them in person or in a call that your new key ends in <b translate="no">{keySuffix(me())}</b>.

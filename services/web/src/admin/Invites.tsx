@@ -97,7 +97,6 @@ function RoleFields() {
           label="Channels"
           description="Anyone with the link joins these, and reads their history. Choose from the channels in which you are an owner or admin."
           placeholder="Search by name"
-          nothingFoundMessage="No matches"
           data={managed.map(({ id, name }) => ({ value: id, label: `#${name}` }))}
           maxValues={maxChannels}
           maxDropdownHeight={120} // leaves the submit button uncovered

@@ -152,7 +152,7 @@ function Document({ channel }: { channel: Channel }) {
         <div className="canvas">
           <Group gap="xs">
             <Text fw={600} mr="auto">
-              This is an earlier version.
+              Earlier version
             </Text>
             <Button size="xs" variant="default" onClick={back}>
               Show current

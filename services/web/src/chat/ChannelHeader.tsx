@@ -5,6 +5,7 @@ import { HuddleButton } from "../huddle";
 import { stars } from "../state/channelFlags";
 import { type Channel, ensureJoined, useChannelName } from "../state/channels";
 import { useLiveMembership } from "../state/members";
+import { useProfiles } from "../state/people";
 import { useStatus } from "../state/status";
 import { ActionButton, IconButton, quietButton, showError } from "../ui/actions";
 import { describeStatus } from "../ui/emoji";
@@ -32,6 +33,8 @@ export function ChannelHeader({ channel }: { channel: Channel }) {
 
 function ChannelActions({ channel }: { channel: Channel }) {
   useLiveMembership(channel);
+  const peers = useProfiles(channel.peers);
+  const isAlone = peers.length > 0 && peers.every(({ shown }) => shown?.standing === "deactivated");
   const count = channel.memberCount;
   return (
     <>
@@ -46,7 +49,7 @@ function ChannelActions({ channel }: { channel: Channel }) {
           Join channel
         </ActionButton>
       )}
-      <HuddleButton channel={channel} />
+      {!isAlone && <HuddleButton channel={channel} />}
       {channel.peers.length !== 1 && (
         <Button
           {...quietButton}
