@@ -112,6 +112,10 @@ var keyProbes = []probe{
 	}),
 	userProbe("Admitted", access.Admitted("mc.id", "mu.key"), nothing,
 		func(c *community, user, _ string) any { return c.user(user).Admitted(c.settings()) }),
+	userProbe("Deactivated", access.Deactivated("mc.id", "mu.key"), nothing, func(c *community, user, _ string) any {
+		lapsed := !unexpired(c.leasedUntil(user)) && !c.hasBan(user) && !c.hasBan(c.agents[user].owner)
+		return !c.user(user).Admitted(c.settings()) && (!lapsed || !c.user(user).Member)
+	}),
 	userProbe("ModeratorRole", access.ModeratorRole(access.RoleOf("mc.id", "mu.key")), nothing,
 		func(c *community, user, _ string) any { return c.user(user).Role.Moderates() }),
 	userProbe("Moderator", access.Moderator("mc.id", "mu.key"), nothing,
