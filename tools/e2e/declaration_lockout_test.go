@@ -52,7 +52,8 @@ func refusesDeactivatedOwner(d *declaredCompany) {
 	d.join("mal", "it")
 	d.join("ada", "it")
 	d.provisionInactive(d.key("mal"), "ada")
-	mustCommand(d.T, d.dial("mal"), nostr.KindBan, pTag(user(d.T, "ada")))
+	_, err := d.as(d.key("mal")).Publish(d.Context(), sdk.Ban(d.key("ada").PubKey(), 0, ""))
+	require.ErrorContains(d, err, "an owner cannot be", "a deactivation must not open an owner to a lasting ban")
 	d.provisionInactive(d.key("mal"), "vera") // she has never signed in
 	for _, name := range []string{"ada", "vera"} {
 		for _, group := range []string{"it", "staff"} {

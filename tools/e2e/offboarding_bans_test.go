@@ -230,7 +230,7 @@ func testOwnerlessChannels(t *testing.T, l *leaver) {
 	require.NoError(t, errOf(api.DeleteOwnerlessChannel.Call(ctx, operator, ref("hr"))))
 	require.Empty(t, list(api.PageQuery{}).Channels)
 	l.cluster.Settle(t, l.host)
-	for _, action := range []string{"member_set", "deleted"} {
-		require.Regexp(t, `"channel.`+action+`".*"cause":"operator"`, l.co.auditLog())
+	for _, action := range []string{"channel_member.set", "channel.deleted"} {
+		require.Regexp(t, action+`".*"cause":"operator"`, l.co.auditLog())
 	}
 }

@@ -97,7 +97,7 @@ func TestBanPubKey_BlocksWritesAndIsIdempotent(t *testing.T) {
 	require.EqualValues(t, 3, f.Moderate(moderation.BanPubKey(bob)))
 	require.Equal(t, policy.Banned, f.Submit(note("2")))
 	require.Equal(t, policy.Banned, f.Submit(wrap), "a gift wrap must not bypass the ban")
-	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.community_members`))
+	require.Equal(t, 2, f.Count(`SELECT count(*) FROM ingest.community_members`), "Bob's membership stays")
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys WHERE reason = 'because' AND decided_by = $1`,
 		storetest.Key("owner")))
 	st, err := f.Events.ReadState(t.Context(), []*policy.ValidatedEvent{note("2")})

@@ -235,6 +235,19 @@ func TestBan_RemovesProvisionalAgentsFromChannels(t *testing.T) {
 	require.Equal(t, policy.NotChannelMember, f.Submit(f.Chat("bot", "hall", "hello")))
 }
 
+func TestBan_EndsTheCodesOfTheUsersChannels(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	code := nostrtest.Tag("code", "a-long-enough-code")
+	for _, h := range []string{"hall", "other"} {
+		f.CreateChannel(h, nostrtest.Tag("private"))
+		f.MustSend("owner", nostr.KindCreateInvite, h, code)
+	}
+	f.MustSend("bob", nostr.KindJoinRequest, "hall", code)
+	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("bob")))
+	require.False(t, f.Send("bob's next key", nostr.KindJoinRequest, "hall", code).Accepted())
+	f.MustSend("carol", nostr.KindJoinRequest, "other", code)
+}
+
 func TestBan_Expires(t *testing.T) {
 	f := storetest.New(t)
 	v := f.Submit(f.Command(f.Community, "owner", nostr.KindBan, storetest.P("bob"),

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -192,6 +193,9 @@ func cutOff(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 		return err
 	}
 	if err := membership.RevokeDelegations(ctx, tx, key); err != nil {
+		return err
+	}
+	if err := channel.EndCodes(ctx, tx, key); err != nil {
 		return err
 	}
 	return tx.Run(ctx, "withdraw approvals", sqlWithdrawApprovals(tx.Community, key))

@@ -48,6 +48,10 @@ WHERE i.community_id = $1 AND i.channel_id = $2 AND i.code_hash = $3
     AND NOT ` + access.Banned("$1", "i.created_by") + `
     AND NOT ` + access.Guest("$1", "i.created_by"))
 
+var sqlEndCodes = stmt.Exec2[tenant.ID, nostr.PubKey](`
+DELETE FROM ingest.channel_invites i WHERE i.community_id = $1 AND public.whole_community(i.community_id)
+    AND `+access.InChannel("$1", "i.channel_id", "$2"), stmt.ScansCommunity("channel_invites"))
+
 var sqlPruneInvites = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.channel_invites WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.channel_invites
@@ -146,6 +150,11 @@ func isValidInvite(ctx context.Context, tx *txn.Tx, ch *Channel, code string) (b
 		return false, fmt.Errorf("look up channel invite: %w", err)
 	}
 	return valid, nil
+}
+
+// EndCodes ends the invite codes of a banned user's channels, with which the user could return under a new key.
+func EndCodes(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error {
+	return tx.Run(ctx, "end invite codes", sqlEndCodes(tx.Community, user))
 }
 
 // PruneInvites deletes up to limit invites that expired before the given time and returns the
