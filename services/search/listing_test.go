@@ -115,10 +115,10 @@ func TestListMembers_PagesInListOrder(t *testing.T) {
 			return api.ListMembers.Call(t.Context(), o.as(caller), api.UserQuery{Paging: p})
 		})
 	}
-	require.Equal(t, []string{"Bo van Berg", "Zoë Adams", "Ann Anders", "Banned Al", "", "Gus"}, list("Ann Anders", ""))
+	require.Equal(t, []string{"Bo van Berg", "Zoë Adams", "Ann Anders", "", "Gus"}, list("Ann Anders", ""))
 	require.Equal(t, []string{"Gus"}, list("Gus", ""))
 	require.Empty(t, list("Gus", "zoe"))
-	for caller, want := range map[string]int{"Ann Anders": 6, "Gus": 1} {
+	for caller, want := range map[string]int{"Ann Anders": 5, "Gus": 1} {
 		page, err := api.ListMembers.Call(t.Context(), o.as(caller), api.UserQuery{})
 		require.NoError(t, err)
 		require.Equal(t, want, page.Total, caller)

@@ -148,7 +148,7 @@ var assets = map[string]asset{
 		}
 	}},
 	"hosted agent": {kind: "agents", make: func(l *leaver, as *sdk.Client) func() bool {
-		agent := l.create(teammate{api: as}, api.AgentSettings{Name: "Helper", Anyone: true}, "hr")
+		agent := l.create(teammate{api: as}, api.AgentSettings{Name: rand.Text(), Anyone: true}, "hr")
 		l.publish(l.alice, sdk.Mention(sdk.NewMessage("hr", rand.Text()), agent.PubKey)) // or the claim would wait
 		runner := l.connect(sdk.Config{Token: agent.Token})
 		return func() bool { return errOf(api.ClaimTurn.Call(l.t.Context(), runner, api.AgentHost{})) == nil }
@@ -166,11 +166,11 @@ var assets = map[string]asset{
 		return l.reads(l.co.agentOf(signedIn{Client: l.session}, rand.Text()))
 	}},
 	"turn of Alice's agent": {kind: "prompts", make: func(l *leaver, as *sdk.Client) func() bool {
-		turn := l.ask(teammate{api: as}, l.create(l.alice, api.AgentSettings{Name: "Scout", Anyone: true}, "hr"), "hr")
+		turn := l.ask(teammate{api: as}, l.create(l.alice, api.AgentSettings{Name: rand.Text(), Anyone: true}, "hr"), "hr")
 		return l.reads(turn.model)
 	}},
 	"held post of Alice's agent": {kind: "prompts", make: func(l *leaver, as *sdk.Client) func() bool {
-		agent := l.create(l.alice, api.AgentSettings{Name: "Scout", Anyone: true}, "hr", "general")
+		agent := l.create(l.alice, api.AgentSettings{Name: rand.Text(), Anyone: true}, "hr", "general")
 		turn := l.ask(teammate{api: as}, agent, "hr")
 		text := rand.Text()
 		_, body := turn.write(sdk.NewMessage("general", text))

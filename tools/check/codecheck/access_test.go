@@ -27,6 +27,10 @@ var sanctionTable = regexp.MustCompile(
 // sanctionTableUsers lists the declarations outside pkg/model/access that may name those tables, by
 // purpose. None of them decides access. pkg/model/access tests the views and functions that do.
 var sanctionTableUsers = map[string][]string{
+	"saves a lookup for each member of a list": {
+		"services/ingest/internal/chat/channel.sqlListMembers",
+		"services/search/internal/listing.sqlTotal",
+	},
 	"imposes, lifts or prunes a sanction": {
 		"services/ingest/internal/admin/moderation.sqlBanPubKey",
 		"services/ingest/internal/admin/moderation.sqlUnbanPubKey",
@@ -41,11 +45,6 @@ var sanctionTableUsers = map[string][]string{
 		"services/ingest/internal/admin/moderation.sqlMoveSanctions",
 		"services/ingest/internal/admin/moderation.sqlDisown",
 		"services/ingest/internal/identity/account.sqlBanLapsed",
-	},
-	"records the memberships that a ban ended": {
-		"services/ingest/internal/admin/moderation.sqlFormerAccess",
-		"services/ingest/internal/admin/moderation.sqlKeepFormerAccess",
-		"services/ingest/internal/chat/membership.sqlForgetFormerAccess",
 		"services/ingest/internal/admin/moderation.sqlDecidedBy",
 	},
 	"records or carries out a vanish request": {

@@ -78,6 +78,7 @@ func TestVanish_DeletesTheTurnsThatCountTowardThePerson(t *testing.T) {
 	f, agent := newSharedAgent(t, 0)
 	f.ask("bot", agent, "general").finish("done")
 	f.ask("carol", agent, "general").finish("done")
+	f.Set(`{"forbid_vanishing":false}`)
 	f.MustSend("bob", nostr.KindVanish, "", nostrtest.Tag("relay", "ALL_RELAYS"))
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.turns`))
 }

@@ -33,9 +33,6 @@ func TestAgent_LeavesWithOwnerWhoBroughtIt(t *testing.T) {
 	for name, depart := range map[string]func(*channelFixture){
 		"removed": func(h *channelFixture) { h.mustSend("alice", nostr.KindRemoveUser, storetest.P("bob")) },
 		"left":    func(h *channelFixture) { h.mustSend("bob", nostr.KindLeaveRequest) },
-		"banned": func(h *channelFixture) {
-			h.MustAccept(h.Command(h.Community, "owner", nostr.KindBan, storetest.P("bob")))
-		},
 		"removed from the community": func(h *channelFixture) {
 			h.MustAccept(h.Command(h.Community, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
 		},
@@ -125,15 +122,6 @@ func TestAgent_DoesNotLetLastOwnerStepDown(t *testing.T) {
 	h.mustReject("cannot remove the last owner", "bob", nostr.KindLeaveRequest)
 	h.mustReject("cannot demote the last owner — transfer ownership first",
 		"bob", nostr.KindPutUser, storetest.P("bob"), asRole("member"))
-}
-
-func TestAgent_DoesNotInheritChannelAheadOfOwner(t *testing.T) {
-	h := newChannelFixture(t)
-	require.NoError(t, h.Attest(h.Community, "bot", "bob", time.Time{}))
-	h.mustSend("bot", nostr.KindJoinRequest)
-	h.mustSend("bob", nostr.KindJoinRequest)
-	h.MustAccept(h.Command(h.Community, "owner", nostr.KindBan, storetest.P("alice")))
-	require.Equal(t, rolesByKey("bob", "owner", "bot", "member"), h.members())
 }
 
 func TestPutUser_GuestAddsNobody(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
-func TestImport_OwnerlessChannelPassesToAMember(t *testing.T) {
+func TestImport_OwnerlessChannelIsManagedByItsMembers(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	carol := nostrtest.PubKey("carol")
 	source, v := channel.ParseState([]*nostr.Event{
@@ -27,6 +27,6 @@ func TestImport_OwnerlessChannelPassesToAMember(t *testing.T) {
 	})
 	require.NoError(t, err)
 	f.Moderate(moderation.BanPubKey(carol))
-	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.channel_members`), "the community's owner must stay out")
-	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.channel_members WHERE role = 'owner'`))
+	require.Equal(t, rolesByKey("bob", "member", "carol", "member"), membersOf(f, "hall"))
+	f.MustSend("bob", nostr.KindPutUser, "hall", storetest.P("bob"), nostrtest.Tag("role", "owner"))
 }

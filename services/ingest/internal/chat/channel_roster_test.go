@@ -80,7 +80,7 @@ func TestRoster_NamesAllKeysOfAVersionOnce(t *testing.T) {
 
 func TestMemberCount_FollowsEveryChange(t *testing.T) {
 	h := newChannelFixture(t)
-	count := func() int { return h.Count(`SELECT member_count FROM ingest.channels`) }
+	count := func() int { return h.Count(`SELECT member_count - unlisted_count FROM ingest.channels`) }
 	h.AddMembers(3, "member")
 	require.Equal(t, 4, count())
 	_, err := h.Admin.Exec(t.Context(), `UPDATE ingest.channels SET member_count = NULL`) // as after an upgrade
@@ -90,6 +90,8 @@ func TestMemberCount_FollowsEveryChange(t *testing.T) {
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"), nostrtest.Tag("role", "admin"))
 	require.Equal(t, 5, count())
 	h.Moderate(moderation.BanPubKey(nostrtest.PubKey("bob")))
+	require.Equal(t, 4, count())
+	h.Moderate(moderation.UnallowPubKey(nostrtest.PubKey("bob")))
 	require.Equal(t, 4, count())
 }
 

@@ -80,7 +80,8 @@ func TestAgent_LosesAccessWithOwner(t *testing.T) {
 			revoke(f, closed)
 			require.Greater(t, f.ACLVersion(closed), version)
 			bot := nostrtest.PubKey("bot")
-			require.Zero(t, f.Count(`SELECT count(*) FROM ingest.channel_members WHERE pubkey = $1`, bot[:]))
+			require.Equal(t, name == "banned", f.Count(`SELECT count(*) FROM ingest.channel_members WHERE pubkey = $1`,
+				bot[:]) > 0)
 			var keys []nostr.PubKey
 			for _, r := range *revocations {
 				keys = append(keys, *r.PubKey)
@@ -94,9 +95,9 @@ func TestAgent_LosesAccessWithOwner(t *testing.T) {
 
 			f.ModerateIn(closed, moderation.AllowPubKey(nostrtest.PubKey("bob")))
 			f.MustAccept(f.ValidatedEventIn(closed, "bot"))
-			require.Equal(t, policy.NotChannelMember,
-				f.Submit(f.ValidatedEventIn(closed, "bot", nostrtest.Kind(9), nostrtest.Channel("den"))),
-				"channel membership must not be restored")
+			require.Equal(t, name == "banned",
+				f.Submit(f.ValidatedEventIn(closed, "bot", nostrtest.Kind(9), nostrtest.Channel("den"))).Accepted(),
+				"only a ban keeps the channel membership")
 		})
 	}
 }
@@ -236,8 +237,9 @@ func TestKick_ReportsAdmittingOwner(t *testing.T) {
 	}
 	require.Equal(t, membership.KickResponse(&bob), resolve("kick"))
 	require.Equal(t, policy.Verdict{}, resolve("ban"), "a banned agent has no access")
-	f.ModerateIn(closed, moderation.UnbanPubKey(bot))
-	require.Nil(t, moderate(moderation.BanPubKey(bot)), "the agent must not retain access")
+	removal, err := f.Moderation.Moderate(t.Context(), m, moderation.UnallowPubKey(bot))
+	require.NoError(t, err)
+	require.Nil(t, removal.AdmittedBy, "the banned agent must not retain access")
 	f.ModerateIn(closed, moderation.UnbanPubKey(bot))
 	removeAsOperator := func(wantRemoved bool) *nostr.PubKey {
 		done, err := f.Communities.RemoveMember(t.Context(), closed, bot)
@@ -248,7 +250,7 @@ func TestKick_ReportsAdmittingOwner(t *testing.T) {
 	require.Equal(t, &bob, removeAsOperator(false), "the owner is reported even if the agent was not a member")
 	f.PutMember(closed, "bot", policy.RoleMember)
 	require.Equal(t, &bob, removeAsOperator(true))
-	_, err := f.UpdateSettings(closed, api.Settings{Agents: new("refuse")})
+	_, err = f.UpdateSettings(closed, api.Settings{Agents: new("refuse")})
 	require.NoError(t, err)
 	require.Nil(t, moderate(moderation.UnallowPubKey(bot)), "agents are refused")
 	require.Nil(t, removeAsOperator(false), "the agent must not retain access")

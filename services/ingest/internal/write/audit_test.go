@@ -245,9 +245,6 @@ func TestAudit_RecordsIndirectChannelChanges(t *testing.T) {
 	_, err := f.Channels.ArchiveIdle(t.Context(), clock.Assume(time.Now().Add(time.Hour)), 10)
 	require.NoError(t, err)
 	require.Equal(t, []string{
-		"channel_member.set pubkey:bob #shared cause=succession role=owner",
-		"channel_member.set pubkey:" + nostrtest.PubKey("owner").String() + " #open cause=succession role=owner",
-		"channel.deleted channel:solo #solo cause=abandoned",
 		"user.banned pubkey:" + nostrtest.PubKey("alice").String(),
 		"channel.updated channel:open #open archived=true cause=idle",
 	}, strings.Split(summarize(f.next()), "; "))

@@ -63,6 +63,7 @@ func TestCache_SeesChangesByAnotherReplica(t *testing.T) {
 		},
 	} {
 		f.Community = f.NewCommunity(name+".example", api.AccessClosed)
+		f.Set(`{"forbid_vanishing":false}`)
 		writer.Community = f.Community
 		f.PutMember(f.Community, "bob", policy.RoleMember)
 		f.CreateChannel("c", nostrtest.Tag("private"))

@@ -108,7 +108,7 @@ func TestVanish_IgnoresWriteRestrictions(t *testing.T) {
 	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
 	f.Moderate(moderation.AllowKind(9))
 	f.Moderate(moderation.UpdateSettings(api.Settings{MinPow: new(60)}))
-	_, err := f.UpdateSettings(f.Community, api.Settings{Access: new(api.AccessClosed)})
+	_, err := f.UpdateSettings(f.Community, api.Settings{Access: new(api.AccessClosed), ForbidVanishing: new(false)})
 	require.NoError(t, err)
 	request := f.ValidatedEvent("alice", vanish(nostrtest.Epoch)...)
 	f.MustAccept(request)
