@@ -34,10 +34,10 @@ func TestCommit_PlacesAnImportedThreadWithoutItsRoot(t *testing.T) {
 	missing := f.Chat("alice", "general", "not exported")
 	answer := func(at int64) *policy.ValidatedEvent {
 		ve := f.Chat("bob", "general", "answer", reply(missing), nostrtest.CreatedAt(nostrtest.Epoch+at))
-		ve.Import = &policy.Import{}
+		ve.Import = &policy.Import{AnyChannel: true}
 		return ve
 	}
-	f.MustAccept(answer(7), answer(5))
+	f.Commit(answer(7), answer(5))
 	f.MustAccept(answer(9))
 	require.EqualValues(t, nostrtest.Epoch+5, f.Count(`SELECT arrived_at FROM ingest.reply_counts WHERE seq < 0`))
 }

@@ -65,12 +65,15 @@ const (
 // scanChannel merges a channel's messages, its notices and the places of its threads. It skips an index that has
 // none of @kinds.
 func scanChannel(d direction) string {
-	const inChannel = ` WHERE community_id = @community AND channel_id = @channel_id AND @kinds::integer[] && `
+	inChannel := func(kinds string) string {
+		return ` WHERE community_id = @community AND channel_id = @channel_id
+            AND (SELECT @thread::bytea = '' AND @kinds::integer[] && ` + kinds + `)`
+	}
 	events := func(kinds string) string {
 		return d.from(`SELECT ` + arrival + ` AS arrived_at, e.seq, ` + eventColumns + ` FROM ingest.events e` +
-			inChannel + kinds + ` AND e.kind = ANY (` + kinds + `) AND NOT e.in_thread`)
+			inChannel(kinds) + ` AND e.kind = ANY (` + kinds + `) AND NOT e.in_thread`)
 	}
-	places := d.from(`SELECT arrived_at, seq, ` + placeColumns + ` FROM ingest.reply_counts` + inChannel + messageKinds)
+	places := d.from(`SELECT arrived_at, seq, ` + placeColumns + ` FROM ingest.reply_counts` + inChannel(messageKinds))
 	return events(messageKinds) + ` UNION ALL ` + events(noticeKinds) + ` UNION ALL ` + places + d.orderBy()
 }
 
