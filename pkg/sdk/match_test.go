@@ -73,6 +73,7 @@ func TestMatches_ChannelEventsWithoutChannelTag(t *testing.T) {
 	require.True(t, matches(&filter, &nostr.Event{Kind: nostr.KindReaction}))
 	require.False(t, matches(&filter, &nostr.Event{Kind: nostr.KindReaction, Tags: nostr.Tags{{"h", "other"}}}))
 	require.False(t, matches(&filter, &nostr.Event{Kind: nostr.KindChat}))
+	require.True(t, matches(&filter, &nostr.Event{Kind: nostr.KindComment}))
 	filter.Kinds = []nostr.Kind{nostr.KindChat}
 	require.False(t, matches(&filter, &nostr.Event{Kind: nostr.KindReaction}), "other conditions still apply")
 }

@@ -168,7 +168,7 @@ func matches(f *nostr.Filter, e *nostr.Event) bool {
 // A reaction, for example, belongs to its target's channel, and channel state to the channel that
 // it describes.
 func hasImplicitChannel(e *nostr.Event) bool {
-	return e.Tags.Count("h") == 0 &&
-		(kind.Inherits(e.Kind) && slices.ContainsFunc(e.Tags, kind.IsSubjectTag) || kind.IsAnswer(e.Kind) ||
-			kind.Of(e.Kind).Scope == kind.State)
+	scope := kind.Of(e.Kind).Scope
+	hasSubject := kind.IsAnswer(e.Kind) || kind.Inherits(e.Kind) && slices.ContainsFunc(e.Tags, kind.IsSubjectTag)
+	return e.Tags.Count("h") == 0 && (scope == kind.Target || scope == kind.State || hasSubject)
 }
