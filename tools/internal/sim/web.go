@@ -54,8 +54,8 @@ type Web struct {
 	Follow func(sub *Subscription, channels []string)
 
 	subs []*Subscription
-	// activity follows the channel on screen.
-	activity atomic.Pointer[Subscription]
+	// activity and roster follow the channel on screen.
+	activity, roster atomic.Pointer[Subscription]
 	// known has a key for each person whom the app has looked up.
 	known sync.Map
 }
@@ -231,7 +231,7 @@ func (w *Web) PollMentions(ctx context.Context, since time.Time) error {
 func (w *Web) Open(ctx context.Context, channel, thread string) (ids []string, err error) {
 	var group errgroup.Group
 	if thread == "" {
-		group.Go(func() error { return w.WatchActivity(ctx, channel) })
+		group.Go(func() error { return w.WatchChannel(ctx, channel) })
 	}
 	ids, err = w.loadMessages(ctx, channel, thread, "")
 	return ids, cmp.Or(group.Wait(), err)
@@ -270,18 +270,27 @@ func (w *Web) loadMessages(ctx context.Context, channel, thread, before string) 
 	return ids, w.lookUp(ctx, slices.Compact(authors))
 }
 
-// WatchActivity follows the huddles, agents' progress and typing of a channel, in place of the previous one.
-func (w *Web) WatchActivity(ctx context.Context, channel string) error {
-	since := time.Now().Add(-24 * time.Hour).Unix()
-	kinds := []int{48100, 48101, 48102, 48103}
-	sub := &Subscription{Resumable: true, Filters: []Filter{
-		{"kinds": kinds, "#h": []string{channel}, "since": since, "limit": 500},
-		{"kinds": []nostr.Kind{nostr.KindTurnProgress, nostr.KindTyping}, "#h": []string{channel}, "limit": 0},
-	}}
-	err := w.Subscribe(ctx, sub)
-	previous := w.activity.Swap(sub)
-	if s := w.Socket(); previous != nil && s != nil {
-		s.Unsubscribe(ctx, previous)
+// WatchChannel reloads a channel's details. It follows the channel's members, huddles, agents' progress and
+// typing, in place of the previous channel's.
+func (w *Web) WatchChannel(ctx context.Context, channel string) error {
+	var group errgroup.Group
+	replace := func(current *atomic.Pointer[Subscription], filters ...Filter) {
+		group.Go(func() error {
+			sub := &Subscription{Resumable: true, Filters: filters}
+			err := w.Subscribe(ctx, sub)
+			previous := current.Swap(sub)
+			if s := w.Socket(); previous != nil && s != nil {
+				s.Unsubscribe(ctx, previous)
+			}
+			return err
+		})
 	}
-	return err
+	h := []string{channel}
+	since := time.Now().Add(-24 * time.Hour).Unix()
+	replace(&w.activity, Filter{"kinds": []int{48100, 48101, 48102, 48103}, "#h": h, "since": since, "limit": 500},
+		Filter{"kinds": []nostr.Kind{nostr.KindTurnProgress, nostr.KindTyping}, "#h": h, "limit": 0})
+	replace(&w.roster, Filter{"kinds": []int{40099}, "#h": h, "limit": 0},
+		Filter{"kinds": []int{9000, 39001}, "#h": h, "#p": []string{w.me()}, "limit": 0})
+	_, err := api.ListChannels.Call(ctx, w, api.ChannelQuery{IDs: h})
+	return cmp.Or(group.Wait(), err)
 }

@@ -76,7 +76,7 @@ func (w *web) loadPage(ctx context.Context, v view) (older *cursor, err error) {
 	case v.older != nil:
 		ids, err = w.app.ScrollBack(ctx, v.channel, v.older.ID)
 	case isCached:
-		return held, w.app.WatchActivity(ctx, v.channel)
+		return held, w.app.WatchChannel(ctx, v.channel)
 	default:
 		ids, err = w.app.Open(ctx, v.channel, "")
 	}
