@@ -196,7 +196,8 @@ func testKeptAgent(t *testing.T, h hosting) {
 	})
 	require.NoError(t, alice.keep(alice.onlyDelegation()))
 	thief.revoke()
-	status, body := h.holding("agent", api.Token{Secret: agent.Token}).call(http.MethodPost, api.ClaimTurn.Route.Path(), "{}")
+	status, body := h.holding("agent", api.Token{Secret: agent.Token}).
+		call(http.MethodPost, api.ClaimTurn.Route.Path(), "{}")
 	require.Equal(t, http.StatusUnauthorized, status, body)
 	list, err := api.ListAgents.Call(t.Context(), alice, api.AgentQuery{})
 	require.NoError(t, err)

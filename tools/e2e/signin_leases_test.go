@@ -156,7 +156,8 @@ func requiresSignIn(co *company) {
 	co.c.SetAccess(co, co.host, api.AccessOpen)
 	settings := co.provider.Settings()
 	settings.Required = true
-	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Route.Path(), settings, nil), "only a closed")
+	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Route.Path(), settings, nil),
+		"only a closed")
 }
 
 func endsAccessWhenRefused(co *company) {

@@ -50,7 +50,8 @@ func distrustsEditedScopes(co *company) {
 func requiresMemberGroupsForGuests(co *company) {
 	settings := co.provider.Settings()
 	settings.GuestGroups = []string{"partners"}
-	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Route.Path(), settings, nil), "member_groups")
+	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Route.Path(), settings, nil),
+		"member_groups")
 }
 
 func shortensLeaseOnVanish(co *company) {

@@ -128,7 +128,8 @@ func letsOnlyOwnersConfigure(co *company) {
 		require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Route.Path(), changed, nil), want, issuer)
 	}
 	saved.ExemptKey = admin.PubKey()
-	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Route.Path(), saved, nil), "exempt_key must be")
+	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Route.Path(), saved, nil),
+		"exempt_key must be")
 }
 
 // The owner connects a provider of their own, in which they can sign in as anyone.

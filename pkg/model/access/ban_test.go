@@ -45,7 +45,9 @@ func (c *community) isOwnerless(h string) bool {
 }
 
 func (c *community) anyWithRole(h, role string, test func(user string) bool) bool {
-	return slices.ContainsFunc(users, func(user string) bool { return c.channelRoles[pair{h, user}] == role && test(user) })
+	return slices.ContainsFunc(users, func(user string) bool {
+		return c.channelRoles[pair{h, user}] == role && test(user)
+	})
 }
 
 // abandonedCommunity returns a community of private channels, whose owners and admins have lost access in various ways.

@@ -104,8 +104,9 @@ func (s *Set) send(ctx context.Context) {
 	select {
 	case <-s.leaving:
 	default:
-		payload, _ := json.Marshal(report{Load: s.Load(), ID: s.id, Condition: s.Condition()}) // these types always marshal
-		_ = s.bus.Notify(ctx, s.subject, payload)                                              // the NATS check reports an outage
+		own := report{Load: s.Load(), ID: s.id, Condition: s.Condition()}
+		payload, _ := json.Marshal(own)           // these types always marshal
+		_ = s.bus.Notify(ctx, s.subject, payload) // the NATS health check reports an outage
 	}
 }
 

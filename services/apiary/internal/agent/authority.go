@@ -19,7 +19,7 @@ const (
 	discardedNote   = " since your last message here, so I deleted my earlier files, and continued from this " +
 		"conversation and its branch."
 	newSessionNote = "I can no longer read all that I could before, so I started a new session. My files are kept."
-	notPushedNote  = "I have changes that are not pushed. Ask me to push them, because I keep them only for a limited time."
+	notPushedNote  = "I have changes that are not pushed. Ask me to push them, because I keep them only for a while."
 	unpushedNote   = "Some of my work in this thread for another person or a workflow was not pushed. I keep each " +
 		"one's files apart, so I do not have it. A person can ask me to push their own work."
 )

@@ -155,11 +155,17 @@ func TestSave_CommunityAdminAdoptsWithoutAccess(t *testing.T) {
 	require.Zero(t, f.readable("carol"))
 }
 
+func TestErasedChannel_LeavesNoRepositoryToAdopt(t *testing.T) {
+	f := newTeam(t)
+	f.manage(nostr.KindDeleteChannel)
+	f.EmptyTrash()
+	require.Zero(t, f.Count(`SELECT count(*) FROM media.repositories WHERE community_id = $1`))
+}
+
 func TestSave_OnlyCommunityAdminRecoversFromDeletedChannel(t *testing.T) {
 	f := newTeam(t)
 	f.manage(nostr.KindRemoveUser, storetest.P("bob"))
-	f.manage(nostr.KindDeleteChannel)
-	f.EmptyTrash()
+	f.Exec(`DELETE FROM ingest.channels WHERE community_id = $1 AND h = 'alice'`) // as release 0.6.0 did
 	require.Contains(t, f.adopt("bob", "bob"), "no longer a member")
 	require.Contains(t, f.delete("bob", "site"), "no longer a member")
 	require.Empty(t, f.adopt("admin", "admin"))

@@ -76,6 +76,18 @@ func TestStandIn_IsAnAdminOrElseAMember(t *testing.T) {
 	require.Equal(t, before, h.members())
 }
 
+func TestStandIn_CannotOustTheBannedOwner(t *testing.T) {
+	h := newChannelFixture(t, nostrtest.Tag("private"))
+	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"))
+	h.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
+	h.mustSend("bob", nostr.KindPutUser, storetest.P("bob"), nostrtest.Tag("role", "owner"))
+	const refusal = "an owner keeps their role while they are banned or deactivated"
+	h.mustReject(refusal, "bob", nostr.KindRemoveUser, storetest.P("alice"))
+	h.mustReject(refusal, "bob", nostr.KindPutUser, storetest.P("alice"), nostrtest.Tag("role", "member"))
+	h.Moderate(moderation.UnbanPubKey(nostrtest.PubKey("alice")))
+	require.True(t, h.manages("alice"))
+}
+
 func TestStandIn_IsNobodyWhoMerelyJoinsAnOpenChannel(t *testing.T) {
 	h := newChannelFixture(t)
 	h.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))

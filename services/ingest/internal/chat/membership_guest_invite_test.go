@@ -106,6 +106,7 @@ func TestGuestInvite_DoesNotLetAnExpelledGuestReturnWithANewKey(t *testing.T) {
 	require.Equal(t, 2, f.claim("gus", code))
 	f.MustSend("bob", nostr.KindRemoveUser, "deal", storetest.P("gus"))
 	require.Equal(t, 1, f.claim("gus again", code))
+	f.Exec(`UPDATE ingest.community_members SET role = 'member' WHERE community_id = $1 AND role = 'guest'`)
 	f.MustSend("owner", nostr.KindBan, "", storetest.P("gus"))
 	require.Zero(t, f.claim("gus once more", code))
 }

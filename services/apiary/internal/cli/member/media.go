@@ -201,11 +201,11 @@ type blobFlags struct {
 // blobFunc changes a stored file.
 type blobFunc func(context.Context, *sdk.Client, blossom.Hash) error
 
-func onBlob(op api.Operation[api.BlobRef, api.Blocked]) blobFunc {
+func onBlob(op api.Operation[api.BlobRef, api.Blocked], missing string) blobFunc {
 	return func(ctx context.Context, relay *sdk.Client, hash blossom.Hash) error {
 		_, err := op.Call(ctx, relay, api.BlobRef{Blob: hash.String()})
 		if errors.Is(err, sdk.ErrNotFound) && !errors.Is(err, sdk.ErrNoCommunity) {
-			return command.WithCode(command.NotFound, errors.New("the file is not blocked"))
+			return command.WithCode(command.NotFound, errors.New(missing))
 		}
 		return err
 	}
@@ -240,7 +240,7 @@ type mediaBlockCmd struct {
 }
 
 func (c *mediaBlockCmd) Run(ctx context.Context, env command.Env) error {
-	return c.change(ctx, env, onBlob(api.BlockBlob), "block", "blocked")
+	return c.change(ctx, env, onBlob(api.BlockBlob, "you can read no such file"), "block", "blocked")
 }
 
 type mediaUnblockCmd struct {
@@ -248,5 +248,5 @@ type mediaUnblockCmd struct {
 }
 
 func (c *mediaUnblockCmd) Run(ctx context.Context, env command.Env) error {
-	return c.change(ctx, env, onBlob(api.UnblockBlob), "unblock", "unblocked")
+	return c.change(ctx, env, onBlob(api.UnblockBlob, "the file is not blocked"), "unblock", "unblocked")
 }

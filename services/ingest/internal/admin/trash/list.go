@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -108,7 +110,8 @@ func (s *Server) sweep(ctx context.Context, community tenant.ID, before clock.Ti
 			return err
 		}
 		for _, item := range items {
-			if err := erase(ctx, tx, item); err != nil {
+			// A repository may have gone with its channel.
+			if err := erase(ctx, tx, item); err != nil && !errors.Is(err, pgx.ErrNoRows) {
 				return err
 			}
 		}

@@ -49,6 +49,27 @@ func Erase(ctx context.Context, tx *txn.Tx, name string) error {
 	return err
 }
 
+var sqlNamesInChannel = stmt.Query2[tenant.ID, int64, string](`
+SELECT name FROM media.repositories WHERE community_id = $1 AND channel_id = $2`, stmt.Uses("repositories_channel"))
+
+// EraseWithChannel erases the repositories of the channel with the given database key. Without their channel, any
+// admin of the community could adopt and read them. It requires the community lock.
+func EraseWithChannel(ctx context.Context, tx *txn.Tx, channel int64) error {
+	list, err := sqlNamesInChannel(tx.Community, channel).All(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("list the channel's repositories: %w", err)
+	}
+	if err := tx.Run(ctx, "delete repositories", sqlOrphan(tx.Community, list, tx.Actor).Command); err != nil {
+		return err
+	}
+	for _, name := range list {
+		if err := Erase(ctx, tx, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // change runs a statement, passes the stored announcements to apply, and reports whether there were any.
 func change(
 	ctx context.Context, tx *txn.Tx, statement *stmt.Rows[nostr.ID], apply func(*nostr.Event),

@@ -121,14 +121,14 @@ func Restore(ctx context.Context, tx *txn.Tx, h string) (*Channel, error) {
 	return ch, emitSnapshot(ctx, tx, ch, allParts)
 }
 
-// Erase frees the ID of the deleted channel h, and leaves its events to Store.SweepDeleted. It returns
-// pgx.ErrNoRows if there is no such channel. It requires the community lock.
-func Erase(ctx context.Context, tx *txn.Tx, h string) error {
+// Erase frees the ID of the deleted channel h, and leaves its events to Store.SweepDeleted. It returns the
+// channel's database key, or pgx.ErrNoRows if there is no such channel. It requires the community lock.
+func Erase(ctx context.Context, tx *txn.Tx, h string) (int64, error) {
 	ch, err := Read(ctx, tx.Reader, h)
 	if err != nil || !ch.Deleted {
-		return cmp.Or(err, pgx.ErrNoRows)
+		return 0, cmp.Or(err, pgx.ErrNoRows)
 	}
-	return tx.Run(ctx, "erase channel", sqlDropChannel(tx.Community, ch.ID, true))
+	return ch.ID, tx.Run(ctx, "erase channel", sqlDropChannel(tx.Community, ch.ID, true))
 }
 
 // dropChannel deletes a channel for good.

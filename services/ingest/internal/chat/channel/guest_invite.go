@@ -25,11 +25,6 @@ var sqlWithdrawInvites = stmt.Exec2[tenant.ID, nostr.PubKey](
 	withdrawFromInvites("$1", `SELECT channel_id FROM ingest.channel_members WHERE community_id = $1 AND pubkey = $2`),
 	stmt.Uses("channel_members_pubkey"), stmt.ScansCommunity("invites"))
 
-// WithdrawInvites takes a banned guest's channels out of all invites to the community.
-func WithdrawInvites(ctx context.Context, tx *txn.Tx, guest nostr.PubKey) error {
-	return tx.Run(ctx, "take channels out of invites", sqlWithdrawInvites(tx.Community, guest))
-}
-
 // mayInvite reports whether the actor could create an invite code for ch, however many it has.
 func (ch *Channel) mayInvite() bool { return new(CreateInvite).Authorize(ch, 0).Accepted() }
 

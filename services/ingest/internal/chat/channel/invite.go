@@ -153,7 +153,11 @@ func isValidInvite(ctx context.Context, tx *txn.Tx, ch *Channel, code string) (b
 }
 
 // EndCodes ends the invite codes of a banned user's channels, with which the user could return under a new key.
+// It also takes those channels out of guests' invites.
 func EndCodes(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error {
+	if err := tx.Run(ctx, "take channels out of invites", sqlWithdrawInvites(tx.Community, user)); err != nil {
+		return err
+	}
 	return tx.Run(ctx, "end invite codes", sqlEndCodes(tx.Community, user))
 }
 

@@ -101,11 +101,6 @@ func Relist(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error {
 	default:
 		emitAdded(tx, user, entry.Role)
 	}
-	if entry.Banned && entry.Role == policy.RoleGuest {
-		if err := channel.WithdrawInvites(ctx, tx, user); err != nil {
-			return err
-		}
-	}
 	return updateList(ctx, tx, entry.Position)
 }
 
