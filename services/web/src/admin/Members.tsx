@@ -90,7 +90,7 @@ function MemberTable() {
           rowKey={({ pubkey }) => pubkey}
           columns={{
             Name: ({ pubkey, name, named }) => (
-              <UnstyledButton display="block" onClick={() => openProfile(pubkey)}>
+              <UnstyledButton display="block" w="100%" onClick={() => openProfile(pubkey)}>
                 <Person pubkey={pubkey} name={name} />
                 {!named && <MissingProfile role={roles[pubkey]} />}
               </UnstyledButton>
