@@ -2,7 +2,7 @@ import { Checkbox, Text, Title } from "@mantine/core";
 import { api } from "../relay/http";
 import type { Delegation } from "../relay/schema";
 import { ActionButton } from "../ui/actions";
-import { DataTable } from "../ui/layout";
+import { DataTable } from "../ui/DataTable";
 import { Status } from "../ui/states";
 
 const typeLabels: Record<string, string> = {

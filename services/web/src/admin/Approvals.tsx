@@ -5,7 +5,7 @@ import type { PendingTransfer } from "../relay/schema";
 import { me } from "../relay/session";
 import { keySuffix } from "../state/namesakes";
 import { ActionButton, openForm } from "../ui/actions";
-import { DataTable } from "../ui/layout";
+import { DataTable } from "../ui/DataTable";
 import { Name, Person } from "../ui/people";
 import { Async, Empty } from "../ui/states";
 import { transfer } from "./transfer";

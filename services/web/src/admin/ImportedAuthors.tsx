@@ -4,7 +4,7 @@ import { useState } from "react";
 import useSWRImmutable from "swr/immutable";
 import { keySuffix } from "../state/namesakes";
 import { byName, loadRetiredKeys, usePeople } from "../state/people";
-import { DataTable } from "../ui/layout";
+import { DataTable } from "../ui/DataTable";
 import { matchNames } from "../ui/match";
 import { NameFilter } from "../ui/NameFilter";
 import { Person } from "../ui/people";

@@ -29,8 +29,9 @@ import {
   useUsers,
 } from "../state/people";
 import { IconButton, openForm, showError, showSuccess } from "../ui/actions";
+import { DataTable } from "../ui/DataTable";
 import { humanize, plural } from "../ui/format";
-import { DataTable, Page } from "../ui/layout";
+import { Page } from "../ui/layout";
 import { matchNames } from "../ui/match";
 import { NameFilter } from "../ui/NameFilter";
 import { Name, Person } from "../ui/people";

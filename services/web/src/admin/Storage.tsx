@@ -2,8 +2,9 @@ import { Progress, SimpleGrid, Text } from "@mantine/core";
 import { HardDrive } from "lucide-react";
 import { useApi } from "../relay/http";
 import type { Usage } from "../relay/schema";
+import { DataTable } from "../ui/DataTable";
 import { formatBytes, formatNumber } from "../ui/format";
-import { DataTable, Heading, Page, Stat } from "../ui/layout";
+import { Heading, Page, Stat } from "../ui/layout";
 import { Person } from "../ui/people";
 import { Async, Empty } from "../ui/states";
 

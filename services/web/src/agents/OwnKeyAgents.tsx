@@ -8,7 +8,8 @@ import { ownerOf } from "../state/agents";
 import { refreshLists } from "../state/lists";
 import { everybody, type Profile, useUsers } from "../state/people";
 import { openForm, showSuccess, showWarning } from "../ui/actions";
-import { DataTable, Heading } from "../ui/layout";
+import { DataTable } from "../ui/DataTable";
+import { Heading } from "../ui/layout";
 import { Name, Person } from "../ui/people";
 
 /** Parses a public key, in hex or as npub. */

@@ -20,7 +20,7 @@ import {
   Webhook,
 } from "lucide-react";
 import { navigate } from "wouter/use-hash-location";
-import { openChannelLevel } from "../notifications/channelLevel";
+import { script } from "../relay/scripts";
 import { stars } from "../state/channelFlags";
 import { type Channel, useChannelRole } from "../state/channels";
 import { hasOtherOwner, useMembers } from "../state/members";
@@ -41,6 +41,7 @@ import { openPins } from "./PinnedList";
 
 const ChannelGroups = lazy(() => import("./ChannelGroups"));
 const Webhooks = lazy(() => import("./Webhooks"));
+const loadLevel = script(() => import("../notifications/channelLevel"), "openChannelLevel");
 
 /** Everything that the user may do with a channel. On phones, it replaces the header's other buttons. */
 export function ChannelMenu({ channel }: { channel: Channel }) {
@@ -78,7 +79,10 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
           </Menu.Item>
         )}
         {channel.joined && (
-          <Menu.Item leftSection={<BellRing />} onClick={() => openChannelLevel(channel)}>
+          <Menu.Item
+            leftSection={<BellRing />}
+            onClick={() => loadLevel().then(({ openChannelLevel }) => openChannelLevel(channel), showError)}
+          >
             Notification level
           </Menu.Item>
         )}

@@ -4,8 +4,9 @@ import useSWRInfinite from "swr/infinite";
 import { api } from "../relay/http";
 import type { Access, Community, CommunityPage } from "../relay/schema";
 import { openForm } from "../ui/actions";
+import { DataTable } from "../ui/DataTable";
 import { formatDateTime, formatNumber, humanize } from "../ui/format";
-import { DataTable, Page } from "../ui/layout";
+import { Page } from "../ui/layout";
 import { Async, Empty, Status } from "../ui/states";
 import { CommunityMenu } from "./CommunityMenu";
 

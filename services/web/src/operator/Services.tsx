@@ -1,6 +1,7 @@
 import { SimpleGrid, Text } from "@mantine/core";
+import { DataTable } from "../ui/DataTable";
 import { formatDuration, formatNumber, humanize } from "../ui/format";
-import { DataTable, Heading, Stat } from "../ui/layout";
+import { Heading, Stat } from "../ui/layout";
 import { Status } from "../ui/states";
 import { Chart } from "./Chart";
 import { type Replica, type Sample, secondsBetween } from "./status";
