@@ -89,7 +89,8 @@ func (im *Import) CheckComplete() error {
 	all := losses{slices.Clone(im.Export.first), im.Export.count}
 	for _, h := range slices.Sorted(maps.Keys(im.outcomes)) {
 		switch o := im.outcomes[h]; {
-		case o.written == 0, o.rejected < o.written, strings.Contains(o.refusal, "deleted here"):
+		case o.written == 0, o.rejected < o.written:
+		case strings.Contains(o.refusal, "deleted here"), strings.Contains(o.refusal, "removed here"):
 		case o.refusal != "":
 			all.lose("the relay refused channel %q: %s", o.name, o.refusal)
 		case o.known == 0:
