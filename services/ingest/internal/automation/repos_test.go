@@ -159,7 +159,7 @@ func TestErasedChannel_LeavesNoRepositoryToAdopt(t *testing.T) {
 	f := newTeam(t)
 	f.manage(nostr.KindDeleteChannel)
 	f.EmptyTrash()
-	require.Zero(t, f.Count(`SELECT count(*) FROM media.repositories WHERE community_id = $1`))
+	require.Zero(t, f.Count(`SELECT count(*) FROM media.repositories`))
 }
 
 func TestSave_OnlyCommunityAdminRecoversFromDeletedChannel(t *testing.T) {
