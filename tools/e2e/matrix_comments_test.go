@@ -48,7 +48,7 @@ var channelInviteRows = []row{
 			// A removal ends earlier invites, so this one is made after the loss of access.
 			var response string
 			for _, name := range []string{"owner", "person"} { // the person may have recreated the channel
-				manager := h.newHolder(person, h.host, client.Config{Key: nostrtest.Key(h.scene.key(name))})
+				manager := h.newHolder(person, h.host, client.Config{Key: nostrtest.Key(h.key(name))})
 				if manager.dial().publish(nostr.KindCreateInvite, h.inChannel(), nostrtest.Tag("code", rand.Text())) {
 					response, _ = manager.call(http.MethodGet, channelInvitesPath, "")
 					break
