@@ -1,6 +1,7 @@
 package admin_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -118,7 +119,7 @@ func TestTrash_ErasesEarlyOnlyWhatItHolds(t *testing.T) {
 func TestTrash_ErasesEarly(t *testing.T) {
 	f := newDen(t)
 	f.deleteAll()
-	for _, item := range f.items() {
+	for _, item := range slices.Backward(f.items()) { // the channel would take its repository with it
 		require.NoError(t, f.erase(item))
 		f.requireAudited("trash.erased")
 	}

@@ -61,7 +61,8 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 			h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"), admin)
 			v, _ := h.send("mallory", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
 			require.False(t, v.Accepted())
-			h.mustSend("carol", nostr.KindJoinRequest, nostrtest.Tag("code", "front door"))
+			v, _ = h.send("carol", nostr.KindJoinRequest, nostrtest.Tag("code", "front door"))
+			require.Equal(t, name != "banned", v.Accepted(), "only a ban ends the codes of others")
 		})
 	}
 }
