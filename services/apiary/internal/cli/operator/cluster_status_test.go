@@ -171,7 +171,8 @@ func TestDoctor_DiagnosesBrokenSetups(t *testing.T) {
 CREATE FUNCTION skewed.clock_timestamp() RETURNS timestamptz RETURN now() + interval '10 minutes 30 seconds';
 DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = skewed, pg_catalog', current_database()); END $$`)
 			r.exec(`UPDATE pg_database SET datcollversion = '2.17' WHERE datname = current_database()`)
-			r.exec(`DELETE FROM public.apiary_migrations WHERE version_id > 243`)
+			r.exec(`DELETE FROM public.apiary_migrations
+WHERE version_id = (SELECT max(version_id) FROM public.apiary_migrations)`)
 			r.exec(`INSERT INTO commitlog.consumers (name, wants_audit) VALUES ('stopped', true);
 UPDATE commitlog.consumers SET wants_audit = false WHERE name = 'audit';
 INSERT INTO commitlog.audit_records (community_id, after_seq, created_at, records)
