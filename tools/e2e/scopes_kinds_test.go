@@ -17,7 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
-// These expectations repeat the table in reference/credentials.md. They must not use package api's lists.
+// These expectations repeat the table in how-to/api-tokens.md. They must not use package api's lists.
 var (
 	postedKinds = []nostr.Kind{7, 9, 40100, 45001, 45003}
 	chatKinds   = []nostr.Kind{

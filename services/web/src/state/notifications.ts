@@ -1,5 +1,5 @@
 // The user's notification preferences, devices and address. The relay applies the same preferences to
-// push and email. See services/docs/reference/notifications.md.
+// push and email. See services/docs/how-to/notifications.md.
 
 import { create } from "zustand";
 import { api } from "../relay/http";
