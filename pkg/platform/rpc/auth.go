@@ -91,11 +91,30 @@ type healthServer struct {
 
 func (h healthServer) Watch(req *healthpb.HealthCheckRequest, stream healthpb.Health_WatchServer) error {
 	if h.credentials != nil {
-		if err := stream.SetHeader(metadata.MD{retiredHeader: h.credentials.RetiredKeys()}); err != nil {
-			return err
-		}
+		stream = &healthWatch{Health_WatchServer: stream, credentials: h.credentials}
 	}
 	return h.Server.Watch(req, stream)
+}
+
+// healthWatch sends nothing while the replica starts, because it has not read the retired keys yet, and a
+// stream has only one header. The caller counts the replica as unavailable meanwhile.
+type healthWatch struct {
+	healthpb.Health_WatchServer
+	credentials *serviceauth.Credentials
+	hasHeader   bool
+}
+
+func (w *healthWatch) Send(resp *healthpb.HealthCheckResponse) error {
+	if !w.hasHeader {
+		if resp.GetStatus() == healthpb.HealthCheckResponse_NOT_SERVING {
+			return nil
+		}
+		if err := w.SetHeader(metadata.MD{retiredHeader: w.credentials.RetiredKeys()}); err != nil {
+			return err
+		}
+		w.hasHeader = true
+	}
+	return w.Health_WatchServer.Send(resp)
 }
 
 type operatorKey struct{}

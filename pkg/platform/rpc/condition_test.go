@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 )
 
 func TestPeers_PrefersTheBestCondition(t *testing.T) {
@@ -61,5 +63,34 @@ func TestCheck_FailsOnlyIfAllReplicasAreSilent(t *testing.T) {
 		b.Blackhole()
 		require.ErrorContains(t, p.Check(t.Context()), "no healthy replica")
 		require.NotEmpty(t, p.Live(), "the last replica keeps its streams")
+	})
+}
+
+// After a restart of everything, a caller can connect before search has read the database.
+func TestPeers_LearnsRetiredKeysFromAReplicaThatWasStarting(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ring := serviceauth.NewKeyring("gateway", "search")
+		search := authDeps(t, ring.Config("search"), "search")
+		search.Memory = NewMemory()
+		server := start(t, ServerConfig{}, ServerOptions{Deps: search, MemoryName: "a"})
+		server.SetCondition(lifecycle.Unavailable)
+		gateway := authDeps(t, ring.Config("gateway"), "search")
+		gateway.Memory = search.Memory
+		gateway.TrustRetirements = true
+		p := newPeers(t, gateway, "mem:///a")
+		startPeers(t, p)
+		<-time.After(time.Minute)
+		require.ErrorContains(t, p.Check(t.Context()), "starting")
+
+		pubkey, _, _ := strings.Cut(gateway.Credentials.Token("search"), ".")
+		search.Credentials.Retire([]string{pubkey})
+		server.SetCondition(lifecycle.Healthy)
+		require.NoError(t, p.Await(t.Context(), 1))
+		require.ErrorIs(t, gateway.Credentials.CheckCurrent(), serviceauth.ErrOwnKeyRetired)
+
+		server.SetCondition(lifecycle.Unavailable)
+		synctest.Wait()
+		require.Empty(t, p.Live())
 	})
 }
