@@ -61,3 +61,21 @@ func TestSet_GivesNoWorkToABrokenReplica(t *testing.T) {
 		require.False(t, b.Owns(community))
 	}
 }
+
+func TestSet_TreatsNoReportAsBetterThanHealthy(t *testing.T) {
+	t.Parallel()
+	nats := bustest.NewBus(t)
+	healthy := replicas.NewSet("gateway", nats, nil, slog.New(slog.DiscardHandler))
+	forger := replicas.NewSet("gateway", nats, nil, slog.New(slog.DiscardHandler))
+	forger.Condition = func() lifecycle.Condition { return lifecycle.Healthy - 1 }
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { _ = healthy.Run(t.Context(), func() {}) })
+	running.Go(func() { _ = forger.Run(t.Context(), func() {}) })
+	require.Eventually(t, func() bool { return len(healthy.Others()) == 1 }, time.Minute, time.Millisecond)
+	ownsAny := false
+	for community := range tenant.ID(100) {
+		ownsAny = ownsAny || healthy.Owns(community)
+	}
+	require.True(t, ownsAny)
+}

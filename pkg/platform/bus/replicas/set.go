@@ -125,6 +125,7 @@ func (s *Set) record(r report) bool {
 	if !known && len(s.others) >= maxReplicas {
 		return false
 	}
+	r.Condition = max(r.Condition, lifecycle.Healthy) // a forged report must not make a healthy replica yield
 	if r.Condition < s.Condition() {
 		r.betterSince = cmp.Or(previous.betterSince, r.received)
 	}
