@@ -116,11 +116,15 @@ groups:
         expr: |-
           avg_over_time(apiary_dependency_up{relay!=""}[2m])
           and apiary_dependency_up{relay!=""} and apiary_dependency_up{relay!=""} offset 2m
-      # This has a value only while all replicas of some service fail the check.
+      # This has a value while all replicas of some service fail the check. Only the ingest replica that writes
+      # notices a full disk, so one is enough if writes still fail two minutes later.
       - record: apiary:postgres_failing:avg2m
         expr: |-
           min by (relay, dependency) (
             max by (relay, job, dependency) (apiary:dependency_up:avg2m{relay!="", dependency="postgres"})) < 0.6
+          or min by (relay, dependency) (
+            max_over_time(apiary:dependency_up:avg2m{relay!="", job="ingest", dependency="postgres"}[2m])) < 0.6
+          and on (relay) rate(apiary_gateway_event_results_total{relay!="", reason=~"overloaded|timeout|internal"}[2m]) > 0
       # A gateway that is not ready gets no connections, so it cannot count their failures.
       - alert: ApiaryServiceDown
         expr: |-

@@ -143,6 +143,31 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="ApiaryDependencyFailing"}', value: 1}
+  - name: only the ingest replica that writes notices a full disk, and most events are presence
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="gateway"}', values: 1x70}
+      - {series: 'apiary_gateway_event_results_total{relay="r", reason="accepted"}', values: 0+600x70}
+      - {series: 'apiary_gateway_event_results_total{relay="r", reason="overloaded"}', values: _x60 0+20x10}
+      - {series: 'apiary_dependency_up{relay="r", job="ingest", instance="a", dependency="postgres"}', values: 1x70}
+      - {series: 'apiary_dependency_up{relay="r", job="ingest", instance="b", dependency="postgres"}', values: 1x60 0x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 68m
+        exp_samples:
+          - {labels: '{alertname="ApiaryPostgresFailing"}', value: 1}
+  - name: one ingest replica loses Postgres, and writes fail only until they have moved
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="gateway"}', values: 1x20}
+      - {series: 'apiary_gateway_event_results_total{relay="r", reason="accepted"}', values: 0+600x20}
+      - {series: 'apiary_gateway_event_results_total{relay="r", reason="overloaded"}', values: 0x5 3x15}
+      - {series: 'apiary_dependency_up{relay="r", job="ingest", instance="a", dependency="postgres"}', values: 1x20}
+      - {series: 'apiary_dependency_up{relay="r", job="ingest", instance="b", dependency="postgres"}', values: 1x5 0x15}
+    promql_expr_test:
+      - expr: max_over_time(ALERTS{severity="critical", alertstate="firing"}[20m])
+        eval_time: 20m
+        exp_samples: []
   - name: brief failover and a starting replica
     interval: 1m
     input_series:
