@@ -7,10 +7,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/jackc/pgx/v5"
@@ -47,9 +44,10 @@ FROM (
     SELECT sum(pg_total_relation_size(oid))::bigint AS bytes
     FROM pg_class WHERE relnamespace = 'audit'::regnamespace AND relkind = 'r') AS a`
 
-// startApiary starts the all-in-one from any commit.
+// startApiary starts the all-in-one with no rate limits. It accepts the data set's timestamps.
 func startApiary(ctx context.Context, core int, binary string) (*relay, error) {
-	server, err := local.StartServer(ctx, core, binary, supportedFlags(ctx, binary)...)
+	flags := append([]string{"--max-clock-skew=24h"}, local.NoRateLimits...)
+	server, err := local.StartServer(ctx, core, binary, flags...)
 	if err != nil {
 		return nil, err
 	}
@@ -64,23 +62,6 @@ func startApiary(ctx context.Context, core int, binary string) (*relay, error) {
 		return u, err
 	}
 	return r, nil
-}
-
-// supportedFlags returns the flags that disable rate limits and accept the data set's timestamps.
-// Their names depend on the commit.
-func supportedFlags(ctx context.Context, binary string) []string {
-	var help []byte
-	for _, flag := range []string{"--help", "--help-all"} {
-		out, _ := exec.CommandContext(ctx, binary, "serve", flag).Output() //nolint:gosec // the user picks the binary
-		help = append(help, out...)
-	}
-	flags := slices.Concat(local.NoRateLimits, []string{
-		"--max-clock-skew=24h", "--ingest.max-skew=24h", "--gateway.created-at-window=24h", "--gateway.address-read-rate=0",
-	})
-	return slices.DeleteFunc(flags, func(flag string) bool {
-		name, _, _ := strings.Cut(flag, "=")
-		return !strings.Contains(string(help), name+"=")
-	})
 }
 
 func khatruArgs(addr, dir string) ([]string, error) { return []string{addr, dir}, nil }
