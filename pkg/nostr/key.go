@@ -3,6 +3,7 @@ package nostr
 import (
 	"encoding/hex"
 	"errors"
+	"slices"
 )
 
 // ErrBadHex is returned for input that is not lowercase hex of the expected length.
@@ -99,4 +100,15 @@ func ParseHex[T string | []byte](dst []byte, s T) error {
 		return ErrBadHex
 	}
 	return nil
+}
+
+// ByteSlices copies keys or IDs into the form of a bytea[] parameter or a repeated bytes field. The
+// result is never nil, so an empty list becomes an empty array and not NULL.
+func ByteSlices[T ~[32]byte](values []T) [][]byte {
+	values = slices.Clone(values)
+	list := make([][]byte, len(values))
+	for i := range values {
+		list[i] = values[i][:]
+	}
+	return list
 }

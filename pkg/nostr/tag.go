@@ -1,5 +1,7 @@
 package nostr
 
+import "slices"
+
 // Tag is a name followed by zero or more values (NIP-01).
 type Tag []string
 
@@ -51,6 +53,11 @@ func (ts Tags) Count(name string) int {
 		n++
 	}
 	return n
+}
+
+// Has reports whether any tag has the given name and value.
+func (ts Tags) Has(name, value string) bool {
+	return slices.ContainsFunc(ts, func(t Tag) bool { return t.Key() == name && t.Value() == value })
 }
 
 // Buzz binds repositories and projects to a channel with this tag, and its clients filter by it.

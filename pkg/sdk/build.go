@@ -23,7 +23,7 @@ func NewForumPost(channel, text string) *nostr.Event {
 // Mention tags users in an unsigned event, which notifies them, and returns the event.
 func Mention(event *nostr.Event, users ...nostr.PubKey) *nostr.Event {
 	for _, user := range users {
-		if !hasTag(event, "p", user.String()) {
+		if !event.Tags.Has("p", user.String()) {
 			event.Tags = append(event.Tags, nostr.Tag{"p", user.String()})
 		}
 	}
@@ -128,10 +128,6 @@ func markedID(event *nostr.Event, marker string) nostr.ID {
 		return id
 	}
 	return nostr.ID{}
-}
-
-func hasTag(event *nostr.Event, name, value string) bool {
-	return slices.ContainsFunc(event.Tags, func(t nostr.Tag) bool { return t.Key() == name && t.Value() == value })
 }
 
 // newCommand builds an event from pairs of tag names and values, skipping empty values. A random

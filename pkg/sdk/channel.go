@@ -154,7 +154,7 @@ func (c *Client) Channels(ctx context.Context) ([]Channel, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !anyHidden || !hasTag(hidden.Event, "h", event.DTag()) {
+		if !anyHidden || !hidden.Tags.Has("h", event.DTag()) {
 			channels = append(channels, parseChannel(event))
 		}
 	}

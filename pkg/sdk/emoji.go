@@ -128,7 +128,7 @@ func (c *Client) TagEmoji(ctx context.Context, event *nostr.Event) error {
 	}
 	for _, emoji := range all {
 		isUsed := slices.Contains(codes, ":"+emoji.Name+":")
-		if isUsed && !hasTag(event, "emoji", emoji.Name) && event.Tags.Count("emoji") < maxEmojiTags {
+		if isUsed && !event.Tags.Has("emoji", emoji.Name) && event.Tags.Count("emoji") < maxEmojiTags {
 			event.Tags = append(event.Tags, nostr.Tag{"emoji", emoji.Name, emoji.URL})
 		}
 	}

@@ -30,7 +30,7 @@ func (c *Client) MentionNames(ctx context.Context, event *nostr.Event) error {
 func (c *Client) AmbiguousNames(ctx context.Context, event *nostr.Event) (names []string, err error) {
 	members, err := c.namedMembers(ctx, event)
 	isTagged := func(key nostr.PubKey) bool {
-		return slices.ContainsFunc(event.Tags, func(t nostr.Tag) bool { return t.Key() == "p" && t.Value() == key.String() })
+		return event.Tags.Has("p", key.String())
 	}
 	for name, keys := range mention.Ambiguous(event.Content, members) {
 		if !slices.ContainsFunc(keys, isTagged) {

@@ -43,7 +43,7 @@ func (c *Client) AnswerTo(ctx context.Context, prompt *nostr.Event) (Event, erro
 			return Event{}, err
 		}
 		for _, event := range events {
-			if hasTag(event.Event, kind.AgentReplyTag, prompt.ID.String()) && event.Tags.Count(kind.WorkflowTag) == 0 {
+			if event.Tags.Has(kind.AgentReplyTag, prompt.ID.String()) && event.Tags.Count(kind.WorkflowTag) == 0 {
 				return event, nil
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -277,11 +279,7 @@ func (ls *linkSet) hasSubscriptions() bool {
 func (ls *linkSet) all() []*deliver.Link {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	out := make([]*deliver.Link, 0, len(ls.open))
-	for l := range ls.open {
-		out = append(out, l)
-	}
-	return out
+	return slices.Collect(maps.Keys(ls.open))
 }
 
 // done returns a channel that is closed once closeAll has been called and all streams have ended.

@@ -47,11 +47,7 @@ func (s *Service) QueryGraph(
 	}
 	resp = &searchv1.QueryGraphResponse{Truncated: result.Truncated}
 	for _, nodes := range result.Levels {
-		level := &searchv1.GraphLevel{}
-		for _, n := range nodes {
-			level.Nodes = append(level.Nodes, n[:])
-		}
-		resp.Levels = append(resp.Levels, level)
+		resp.Levels = append(resp.Levels, &searchv1.GraphLevel{Nodes: nostr.ByteSlices(nodes)})
 	}
 	return resp, nil
 }

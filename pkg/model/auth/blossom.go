@@ -33,7 +33,7 @@ func CheckBlossomToken(header string, verb blossom.Verb, hosts []string, now tim
 		return nil, errors.New("token must have an expiration tag")
 	case expiration <= now.Unix():
 		return nil, errors.New("token has expired")
-	case !hasTag(ev, "t", string(verb)):
+	case !ev.Tags.Has("t", string(verb)):
 		return nil, fmt.Errorf("token must have a t tag with the value %s", verb)
 	case !coversServer(ev, hosts):
 		return nil, errors.New("token is for a different server")
@@ -47,11 +47,7 @@ func CheckBlossomToken(header string, verb blossom.Verb, hosts []string, now tim
 // CoversBlob reports whether a token permits verb on the blob. Only a download token may omit the
 // x tags.
 func CoversBlob(token *nostr.Event, verb blossom.Verb, hash blossom.Hash) bool {
-	return hasTag(token, "x", hash.String()) || verb == blossom.Get && token.Tags.Count("x") == 0
-}
-
-func hasTag(ev *nostr.Event, key, value string) bool {
-	return slices.ContainsFunc(ev.Tags, func(t nostr.Tag) bool { return t.Key() == key && t.Value() == value })
+	return token.Tags.Has("x", hash.String()) || verb == blossom.Get && token.Tags.Count("x") == 0
 }
 
 // coversServer accepts a domain name (BUD-11), a host with a port (Buzz) or a URL (older clients).

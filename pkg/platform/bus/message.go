@@ -3,6 +3,8 @@ package bus
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -105,9 +107,5 @@ func (h headerCarrier) Get(key string) string {
 func (h headerCarrier) Set(key, value string) { h[key] = []string{value} }
 
 func (h headerCarrier) Keys() []string {
-	keys := make([]string, 0, len(h))
-	for key := range h {
-		keys = append(keys, key)
-	}
-	return keys
+	return slices.Collect(maps.Keys(h))
 }

@@ -70,10 +70,7 @@ func (e *Error) WithCode(code errcode.Code) *Error {
 
 // Error returns the public message followed by the cause. Use Frame or Message for client output.
 func (e *Error) Error() string {
-	s := FrameText(e.Reason, e.Message)
-	if s == "" {
-		s = "canceled"
-	}
+	s := cmp.Or(FrameText(e.Reason, e.Message), "canceled")
 	if e.Cause != nil {
 		s += ": " + e.Cause.Error()
 	}

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"maps"
 	"strings"
 
@@ -26,10 +27,7 @@ const (
 // GRPCStatus converts e to a gRPC status with an ErrorInfo detail, and a RetryInfo detail if
 // RetryAfter is set. The cause is omitted.
 func (e *Error) GRPCStatus() *status.Status {
-	msg := e.Message
-	if msg == "" {
-		msg = lookup(e.Reason).fallback
-	}
+	msg := cmp.Or(e.Message, lookup(e.Reason).fallback)
 	s := status.New(Code(e.Reason), msg)
 	info := &errdetails.ErrorInfo{Reason: strings.TrimPrefix(e.Reason.String(), reasonPrefix), Domain: Domain}
 	info.Metadata = map[string]string{refKey: e.Ref, codeKey: string(e.Code)}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"strconv"
 	"strings"
@@ -61,9 +62,7 @@ func (b bindings) matchLine(want, got string) bool {
 		}
 		fresh[name] = values[i+1]
 	}
-	for name, value := range fresh {
-		b[name] = value
-	}
+	maps.Copy(b, fresh)
 	return true
 }
 

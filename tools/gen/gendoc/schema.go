@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -14,9 +15,7 @@ type object = map[string]any
 func typed(kind string, more ...object) object {
 	o := object{"type": kind}
 	for _, m := range more {
-		for k, v := range m {
-			o[k] = v
-		}
+		maps.Copy(o, m)
 	}
 	return o
 }

@@ -4,6 +4,7 @@
 package balance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,9 +63,7 @@ func New(cfg Config) (*Balancer, error) {
 	if len(cfg.Backends) == 0 {
 		return nil, errors.New("balancer needs at least one backend")
 	}
-	if cfg.MaxConns == 0 {
-		cfg.MaxConns = 50_000
-	}
+	cfg.MaxConns = cmp.Or(cfg.MaxConns, 50_000)
 	b := &Balancer{
 		cfg:      cfg,
 		slots:    make(chan struct{}, cfg.MaxConns),

@@ -6,6 +6,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,12 +59,8 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	if cfg.StoreDir == "" {
 		return nil, errors.New("start embedded nats: StoreDir is required")
 	}
-	if cfg.MaxMemory == 0 {
-		cfg.MaxMemory = defaultMaxMemory
-	}
-	if cfg.MaxPayload == 0 {
-		cfg.MaxPayload = defaultMaxPayload
-	}
+	cfg.MaxMemory = cmp.Or(cfg.MaxMemory, defaultMaxMemory)
+	cfg.MaxPayload = cmp.Or(cfg.MaxPayload, defaultMaxPayload)
 	opts := &server.Options{
 		ServerName: "apiary", DontListen: true, JetStream: true, StoreDir: cfg.StoreDir,
 		JetStreamMaxMemory: cfg.MaxMemory, MaxPayload: cfg.MaxPayload, MaxPending: maxPending, NoSigs: true,

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,15 +70,9 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	if cfg.Database == "" {
-		cfg.Database = defaultDatabase
-	}
-	if cfg.MaxConns == 0 {
-		cfg.MaxConns = defaultMaxConns
-	}
-	if cfg.StartTimeout == 0 {
-		cfg.StartTimeout = defaultStartTimeout
-	}
+	cfg.Database = cmp.Or(cfg.Database, defaultDatabase)
+	cfg.MaxConns = cmp.Or(cfg.MaxConns, defaultMaxConns)
+	cfg.StartTimeout = cmp.Or(cfg.StartTimeout, defaultStartTimeout)
 	dir, err := datadir.Open(cfg.DataDir)
 	if err != nil {
 		return nil, err

@@ -294,10 +294,7 @@ func (d *Destination) PutFile(ctx context.Context, f File, content io.ReadSeeker
 	}
 	header := &importerv1.FileHeader{
 		Community: int64(d.Community), Sha256: f.Hash[:], UploadedAt: f.Time,
-		DryRun: d.DryRun,
-	}
-	for _, key := range f.Uploaders {
-		header.Uploaders = append(header.Uploaders, key[:])
+		DryRun: d.DryRun, Uploaders: nostr.ByteSlices(f.Uploaders),
 	}
 	resp, err := Upload(ctx, "import file "+f.Name, importerv1.NewFileServiceClient(d.Media).ImportFile,
 		&importerv1.ImportFileRequest{Header: header},

@@ -226,10 +226,7 @@ func (im *importer) done() int64 { return im.total - (im.End - im.Next) }
 func (im *importer) send(ctx context.Context) (err error) {
 	req := &ingestv1.ImportEventsRequest{
 		Community: int64(im.to.id), AnyChannel: im.Merge, PublicSource: im.isPublic(),
-		Complete: im.complete,
-	}
-	for _, key := range im.state.keys {
-		req.SourceKeys = append(req.SourceKeys, key[:])
+		Complete: im.complete, SourceKeys: nostr.ByteSlices(im.state.keys),
 	}
 	if req.Channels, err = im.importChannels(ctx); err != nil {
 		return err

@@ -24,9 +24,7 @@ func (im *importer) apply(
 		if batch[0].GetType() == importerv1.RecordType_RECORD_TYPE_CHANNEL {
 			source.Name = im.state.keys[0].String()
 		}
-		for _, key := range im.state.keys {
-			source.Keys = append(source.Keys, key[:])
-		}
+		source.Keys = nostr.ByteSlices(im.state.keys)
 		resp, err := Call(ctx, action, client.ApplyRecords, &importerv1.ApplyRecordsRequest{Source: source, Records: batch})
 		if err != nil {
 			return results, err

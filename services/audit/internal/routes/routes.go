@@ -16,6 +16,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
@@ -146,10 +147,7 @@ func (s *server) proof(ctx context.Context, c httpapi.Caller, in api.ProofQuery)
 	default:
 		hashes, err = tlog.ProveTree(size, oldSize, log.Hashes(ctx))
 	}
-	proof.Hashes = make([][]byte, len(hashes))
-	for i := range hashes {
-		proof.Hashes[i] = hashes[i][:]
-	}
+	proof.Hashes = nostr.ByteSlices(hashes)
 	return proof, err
 }
 

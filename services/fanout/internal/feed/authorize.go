@@ -2,6 +2,7 @@ package feed
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -151,10 +152,7 @@ func (f *feed) refresh(ctx context.Context, t *access.Topic, e *event, members [
 		return
 	}
 	started := time.Now()
-	permissions := make([]*access.Permission, 0, len(stale))
-	for p := range stale {
-		permissions = append(permissions, p)
-	}
+	permissions := slices.Collect(maps.Keys(stale))
 	var err error
 	for chunk := range slices.Chunk(permissions, access.MaxKeys) {
 		if err == nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"io"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -34,9 +35,7 @@ func (h *Harness) RequestWithBody(
 	req, err := http.NewRequestWithContext(h.TB.Context(), method, "http://"+h.Addr+path, strings.NewReader(content))
 	require.NoError(h.TB, err)
 	req.Host = host
-	for k, v := range header {
-		req.Header[k] = v
-	}
+	maps.Copy(req.Header, header)
 	resp, err := h.HTTPClient().Do(req)
 	require.NoError(h.TB, err)
 	defer resp.Body.Close()

@@ -2,7 +2,9 @@ package hub
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 )
@@ -80,11 +82,7 @@ func (c *Conns) Len() int {
 func (c *Conns) Members() []Member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	all := make([]Member, 0, len(c.members))
-	for m := range c.members {
-		all = append(all, m)
-	}
-	return all
+	return slices.Collect(maps.Keys(c.members))
 }
 
 // Refuse makes all later calls to Reserve and Join fail.

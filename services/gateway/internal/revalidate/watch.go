@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
@@ -37,10 +38,8 @@ func (r *Revalidator) watchRevocations(ctx context.Context) {
 			return
 		}
 		r.Log.LogAttrs(ctx, slog.LevelWarn, "revocation subscription failed, retrying", slog.Any(telemetry.KeyError, err))
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Sleep(ctx, resubscribeDelay) {
 			return
-		case <-time.After(resubscribeDelay):
 		}
 	}
 }

@@ -145,13 +145,13 @@ func prepare(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Shape
 	}
 	return Shape{Channel: channels != nil, Audience: needsAudienceCheck(f.Kinds)}, arguments{
 		"community":  int64(r.Community),
-		"keys":       keysOf(r.Keys),
+		"keys":       nostr.ByteSlices(r.Keys), // an anonymous reader must be an empty array, not NULL
 		"now":        r.Now,
 		"since":      bound(f.Since, math.MinInt64),
 		"until":      bound(f.Until, math.MaxInt64),
 		"cursor":     int64(math.MaxInt64),
-		"ids":        idsOf(f.IDs),
-		"authors":    authorsOf(f.Authors),
+		"ids":        distinct(nostr.ByteSlices(f.IDs)),
+		"authors":    distinct(nostr.ByteSlices(f.Authors)),
 		"kinds":      kindsOf(f.Kinds),
 		"channels":   channels,
 		"subscribed": []string(nil),
@@ -337,32 +337,6 @@ func bound(v *int64, fallback int64) int64 {
 		return fallback
 	}
 	return *v
-}
-
-// keysOf converts the reader's keys. The result is never nil: an anonymous reader must be an empty
-// array, not NULL.
-func keysOf(keys []nostr.PubKey) [][]byte {
-	list := make([][]byte, len(keys))
-	for i := range keys {
-		list[i] = keys[i][:]
-	}
-	return list
-}
-
-func idsOf(ids []nostr.ID) [][]byte {
-	list := make([][]byte, 0, len(ids))
-	for i := range ids {
-		list = append(list, ids[i][:])
-	}
-	return distinct(list)
-}
-
-func authorsOf(authors []nostr.PubKey) [][]byte {
-	list := make([][]byte, 0, len(authors))
-	for i := range authors {
-		list = append(list, authors[i][:])
-	}
-	return distinct(list)
 }
 
 func authorKeys(authors [][]byte) []int64 {

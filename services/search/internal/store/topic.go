@@ -220,7 +220,7 @@ LEFT JOIN ingest.channels ch ON ch.community_id = c.id AND ch.h = @h`)
 func (s *Store) TopicAccess(
 	ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey, checks ...ChannelCheck,
 ) (Topic, error) {
-	args := topicAccessArgs{Community: community, H: h, Keys: keyBytes(keys)}
+	args := topicAccessArgs{Community: community, H: h, Keys: nostr.ByteSlices(keys)}
 	for _, check := range checks {
 		args.CheckedChannels = append(args.CheckedChannels, check.Channel)
 		args.CheckedKeys = append(args.CheckedKeys, check.Key[:])
@@ -310,12 +310,4 @@ func (s *Store) Peers(
 		return nil
 	})
 	return peers, err
-}
-
-func keyBytes(keys []nostr.PubKey) [][]byte {
-	list := make([][]byte, len(keys))
-	for i := range keys {
-		list[i] = keys[i][:]
-	}
-	return list
 }

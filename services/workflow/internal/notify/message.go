@@ -74,12 +74,7 @@ func mentions(ev *nostr.Event) (keys [][]byte) {
 
 // mentionsChannel reports whether ev has @channel. @here is meant for those who are not away.
 func mentionsChannel(ev *nostr.Event) bool {
-	for tag := range ev.Tags.All("mention") {
-		if tag.Value() == "channel" {
-			return true
-		}
-	}
-	return false
+	return ev.Tags.Has("mention", "channel")
 }
 
 // previewColumns selects a preview from m, a row of workflow.recent_messages.

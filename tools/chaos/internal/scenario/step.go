@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -177,10 +178,7 @@ func (s *Step) check() error {
 
 // Times returns the step's start times within a run of the given duration.
 func (s *Step) Times(duration time.Duration) []time.Duration {
-	first := s.At
-	if first == 0 {
-		first = s.Every
-	}
+	first := cmp.Or(s.At, s.Every)
 	var times []time.Duration
 	for at := first; at < duration; at += s.Every {
 		times = append(times, at)

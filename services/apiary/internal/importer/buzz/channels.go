@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/text/charset"
 )
 
 // Limits of a channel's settings here, in bytes. Buzz allows more.
@@ -149,10 +150,10 @@ func (ch channelRow) tags() nostr.Tags {
 	tags := nostr.Tags{
 		{"d", ch.id},
 		{"t", ch.channelType},
-		{"name", truncate(strings.TrimSpace(strings.TrimLeft(ch.name, "#")), maxNameBytes)},
-		{"about", truncate(ch.about, maxTextBytes)},
-		{"topic", truncate(ch.topic, maxTextBytes)},
-		{"purpose", truncate(ch.purpose, maxTextBytes)},
+		{"name", charset.Cut(strings.TrimSpace(strings.TrimLeft(ch.name, "#")), maxNameBytes)},
+		{"about", charset.Cut(ch.about, maxTextBytes)},
+		{"topic", charset.Cut(ch.topic, maxTextBytes)},
+		{"purpose", charset.Cut(ch.purpose, maxTextBytes)},
 		{"archived", strconv.FormatBool(ch.archived)},
 	}
 	if ch.private {
@@ -166,8 +167,4 @@ func (ch channelRow) tags() nostr.Tags {
 		tags = append(tags, nostr.Tag{"ttl", strconv.Itoa(ch.ttl)}, nostr.Tag{"ttl_deadline", ch.deadline})
 	}
 	return tags
-}
-
-func truncate(text string, limit int) string {
-	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
 }

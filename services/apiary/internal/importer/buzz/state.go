@@ -106,6 +106,7 @@ WHERE community_id = $1 AND agent_owner_pubkey IS NOT NULL ORDER BY pubkey`,
 		})
 }
 
+// keyBytes copies key, because the next row is scanned into the same variable.
 func keyBytes(key nostr.PubKey) []byte { return key[:] }
 
 // readErased bans the users whose deletion Buzz has begun. It refuses their keys for good.

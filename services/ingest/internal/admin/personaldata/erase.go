@@ -92,7 +92,9 @@ var (
 // describe implements api.GetErasure.
 func (s *Server) describe(ctx context.Context, _ httpapi.Caller, in api.PersonQuery) (out api.Erasure, err error) {
 	err = s.read(ctx, in, func(r txn.Reader, keys []nostr.PubKey) error {
-		args := describeArgs{Community: r.Community, Current: keys[0], Keys: bytesOf(keys), Limit: api.MaxErasureCount}
+		args := describeArgs{
+			Community: r.Community, Current: keys[0], Keys: nostr.ByteSlices(keys), Limit: api.MaxErasureCount,
+		}
 		row, err := sqlDescribe(args).One(ctx, r.Conn)
 		if err != nil {
 			return fmt.Errorf("count stored data: %w", err)

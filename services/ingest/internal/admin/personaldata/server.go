@@ -80,12 +80,3 @@ func (s *Server) read(ctx context.Context, q api.PersonQuery, fn func(txn.Reader
 		return fn(r, keys)
 	})
 }
-
-// bytesOf returns keys in the form of a bytea[] parameter.
-func bytesOf(keys []nostr.PubKey) [][]byte {
-	list := make([][]byte, len(keys))
-	for i := range keys {
-		list[i] = keys[i][:]
-	}
-	return list
-}

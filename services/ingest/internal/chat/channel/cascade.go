@@ -57,7 +57,7 @@ const (
 //
 // Nobody inherits a channel that loses its last owner. See access.StandsIn.
 func RemoveFromAll(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (bool, error) {
-	pubkeys := keyBytes(keys)
+	pubkeys := nostr.ByteSlices(keys)
 	hs, err := leaveChannels(ctx, tx, pubkeys, pubkeys)
 	if err != nil {
 		return false, err
@@ -68,16 +68,8 @@ func RemoveFromAll(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (bool, 
 // DismissAgents is like RemoveFromAll for agents, but needs no emit budget. Store.SignMemberLists
 // signs the new member lists.
 func DismissAgents(ctx context.Context, tx *txn.Tx, agents []nostr.PubKey) error {
-	_, err := leaveChannels(ctx, tx, keyBytes(agents), [][]byte{})
+	_, err := leaveChannels(ctx, tx, nostr.ByteSlices(agents), [][]byte{})
 	return err
-}
-
-func keyBytes(keys []nostr.PubKey) [][]byte {
-	list := make([][]byte, len(keys))
-	for i, key := range keys {
-		list[i] = key[:]
-	}
-	return list
 }
 
 // leaveChannels removes pubkeys, and the agents that owners brought, and returns the h values of

@@ -174,7 +174,7 @@ func keyMessage(ch *Channel, n notice) txn.Draft {
 // currentMembers returns members with each replaced key exchanged for its replacement.
 func currentMembers(ctx context.Context, tx *txn.Tx, members map[nostr.PubKey]Role) (map[nostr.PubKey]Role, error) {
 	current := make(map[nostr.PubKey]Role, len(members))
-	query := sqlCurrentKeys(tx.Community, keyBytes(slices.Collect(maps.Keys(members))))
+	query := sqlCurrentKeys(tx.Community, nostr.ByteSlices(slices.Collect(maps.Keys(members))))
 	err := query.Each(ctx, tx.Conn, func(row currentKeysRow) error {
 		if role := members[row.Key]; role.outranks(current[row.Current]) {
 			current[row.Current] = role

@@ -243,7 +243,7 @@ func recordChange(ctx context.Context, tx *txn.Tx, action audit.Action, handle s
 			tx.Audit(action, audit.User(key).With("group", handle))
 		}
 	}
-	return queueLinked(ctx, tx, handle, keyBytes(keys))
+	return queueLinked(ctx, tx, handle, nostr.ByteSlices(keys))
 }
 
 // queueLinked queues users, or everybody if keys is nil, in the channels that a group is linked to.
@@ -276,12 +276,4 @@ func Register(r *command.Registry) {
 	r.OnReplace(func(ctx context.Context, tx *txn.Tx, k command.Replacement) error {
 		return tx.Run(ctx, "move group memberships", sqlMoveKey(tx.Community, k.Old, k.New))
 	})
-}
-
-func keyBytes(keys []nostr.PubKey) [][]byte {
-	list := make([][]byte, len(keys))
-	for i, key := range keys {
-		list[i] = key[:]
-	}
-	return list
 }

@@ -61,5 +61,5 @@ func addClaimants(ctx context.Context, tx *txn.Tx, handle, claim string) error {
 	if err != nil {
 		return fmt.Errorf("find people by claim: %w", err)
 	}
-	return Add(ctx, tx, handle, keyBytes(keys))
+	return Add(ctx, tx, handle, nostr.ByteSlices(keys))
 }

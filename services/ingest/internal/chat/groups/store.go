@@ -173,10 +173,10 @@ func (s *Store) Update(ctx context.Context, c httpapi.Caller, u api.GroupUpdate)
 				return err
 			}
 		}
-		if err := addBy(ctx, tx, handle, keyBytes(u.Add), tx.Actor[:]); err != nil {
+		if err := addBy(ctx, tx, handle, nostr.ByteSlices(u.Add), tx.Actor[:]); err != nil {
 			return err
 		}
-		return Remove(ctx, tx, handle, keyBytes(u.Remove))
+		return Remove(ctx, tx, handle, nostr.ByteSlices(u.Remove))
 	})
 }
 

@@ -3,7 +3,8 @@ package presence
 import (
 	"encoding/json"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/apiary-relay/apiary/pkg/text/charset"
 )
 
 const (
@@ -25,14 +26,7 @@ func parseStatus(content string) string {
 			status = strings.TrimSpace(object.Status)
 		}
 	}
-	if len(status) <= maxStatus {
-		return status
-	}
-	end := maxStatus
-	for end > 0 && !utf8.RuneStart(status[end]) {
-		end--
-	}
-	return status[:end]
+	return charset.Cut(status, maxStatus)
 }
 
 func isOnline(status string) bool { return status != "" && status != offline }

@@ -147,10 +147,7 @@ func Kinds() []Kind { return slices.Clone(kinds) }
 // Revoke deletes or suspends all that acts for the keys, except agents that have signed their attestations. It
 // requires the community lock, and closes no connections.
 func Revoke(ctx context.Context, tx *txn.Tx, keys ...nostr.PubKey) error {
-	list := make([][]byte, len(keys))
-	for i, key := range keys {
-		list[i] = key[:]
-	}
+	list := nostr.ByteSlices(keys)
 	b := &pgx.Batch{}
 	for _, kind := range kinds {
 		kind.revoke(tx.Community, list).Queue(b)

@@ -149,10 +149,7 @@ func (s *Server) LookUp(ctx context.Context, c httpapi.Caller, in api.NameLookup
 	if c.Grant.LimitsChannels() {
 		channels = append([]string{}, c.Grant.Channels...)
 	}
-	keys := make([][]byte, len(in.PubKeys))
-	for i := range keys {
-		keys[i] = in.PubKeys[i][:]
-	}
+	keys := nostr.ByteSlices(in.PubKeys)
 	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) (err error) {
 		args := shownArgs{Community: r.Community, Actor: r.Actor, Keys: keys, Channels: channels}
 		list.Names, err = sqlShown(args).All(ctx, r.Conn)

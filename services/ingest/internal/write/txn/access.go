@@ -74,7 +74,7 @@ func (tx *Tx) BumpACL(ctx context.Context, keys ...nostr.PubKey) error {
 // everybody.
 func (tx *Tx) NameKeys(channel int64, version uint64, keys ...nostr.PubKey) {
 	change := &tx.Effects.Access
-	named := &busv1.AccessChange{ChannelId: channel, AclVersion: version, Pubkeys: keyBytes(keys)}
+	named := &busv1.AccessChange{ChannelId: channel, AclVersion: version, Pubkeys: nostr.ByteSlices(keys)}
 	// Fanout believes the first announcement of a version, so there must be only one.
 	i := slices.IndexFunc(change.named, func(c *busv1.AccessChange) bool {
 		return c.GetChannelId() == channel && c.GetAclVersion() == version
@@ -105,7 +105,7 @@ func (tx *Tx) NamedChanges(ctx context.Context) ([]*busv1.AccessChange, error) {
 	if change.bumped == 0 || change.everybody || len(change.keys) > maxNamedKeys {
 		return change.named, nil
 	}
-	keys := keyBytes(change.keys)
+	keys := nostr.ByteSlices(change.keys)
 	var agents [][]byte
 	if err := sqlAgentsOf(tx.Community, keys).Scan(ctx, tx.Conn, &agents); err != nil {
 		return nil, fmt.Errorf("list affected agents: %w", err)
@@ -114,12 +114,4 @@ func (tx *Tx) NamedChanges(ctx context.Context) ([]*busv1.AccessChange, error) {
 		return change.named, nil
 	}
 	return append(change.named, &busv1.AccessChange{AclVersion: change.bumped, Pubkeys: slices.Concat(keys, agents)}), nil
-}
-
-func keyBytes(keys []nostr.PubKey) [][]byte {
-	list := make([][]byte, len(keys))
-	for i, key := range keys {
-		list[i] = key[:]
-	}
-	return list
 }
