@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"runtime/debug"
 	"sync"
-	"time"
 )
 
 // version is set in release builds with
@@ -19,8 +18,6 @@ type Info struct {
 	Version string
 	// Commit is the VCS revision, or empty if unknown.
 	Commit string
-	// Time is the commit time, or zero if unknown.
-	Time time.Time
 	// Dirty is set if the working tree had uncommitted changes.
 	Dirty bool
 	// Go is the toolchain, such as go1.26.8.
@@ -52,10 +49,6 @@ func newInfo(version string, build *debug.BuildInfo) Info {
 			info.Commit = s.Value
 		case "vcs.modified":
 			info.Dirty = s.Value == "true"
-		case "vcs.time":
-			if t, err := time.Parse(time.RFC3339, s.Value); err == nil {
-				info.Time = t
-			}
 		}
 	}
 	return info

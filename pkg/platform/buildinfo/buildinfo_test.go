@@ -4,7 +4,6 @@ import (
 	"runtime"
 	"runtime/debug"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -15,13 +14,11 @@ func TestNewInfo(t *testing.T) {
 		Settings: []debug.BuildSetting{
 			{Key: "vcs.revision", Value: "0123456789abcdef"},
 			{Key: "vcs.modified", Value: "true"},
-			{Key: "vcs.time", Value: "2026-11-29T12:00:00Z"},
 		},
 	}
 	got := newInfo("", build)
 	require.Equal(t, Info{
 		Version: "dev", Commit: "0123456789abcdef", Dirty: true, Go: runtime.Version(),
-		Time: time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC),
 	}, got)
 	require.Equal(t, "dev (0123456789ab, modified) "+runtime.Version(), got.String())
 	require.Equal(t, "v1.2.3", newInfo("v1.2.3", build).Version)

@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"math/rand/v2"
@@ -31,8 +30,8 @@ const (
 	maxPollStretch = 4
 	// queryTimeout limits each of the consumer's own statements.
 	queryTimeout = 10 * time.Second
-	// defaultWorkers leaves most of a default pool to the rest of the service.
-	defaultWorkers = 4
+	// maxWorkers limits concurrent calls to Handle. It leaves most of a default pool to the service.
+	maxWorkers = 4
 )
 
 // Consumer is one replica of a durable consumer. Do not change its fields after calling Run.
@@ -54,8 +53,6 @@ type Consumer struct {
 	Tracer trace.Tracer
 	// Linger is how long a community waits after catching up, to trade latency for larger batches.
 	Linger time.Duration
-	// Workers is the number of concurrent calls to Handle. The default is 4.
-	Workers int
 	// Kinds, if not empty, selects the events to read. The cursor passes the others.
 	Kinds []nostr.Kind
 	// HeadersOnly means that Handle does not use Envelope.Raw, which is then usually nil.
@@ -97,7 +94,7 @@ func (c *Consumer) Run(ctx context.Context, ready func()) error {
 		woken:     make(chan []int64, 256),
 		finished:  make(chan outcome, maxBusy),
 		purges:    make(chan []int64, 1),
-		workers:   make(chan struct{}, cmp.Or(c.Workers, defaultWorkers)),
+		workers:   make(chan struct{}, maxWorkers),
 	}
 	if c.Handle != nil && c.Bus != nil {
 		d.running.Go(func() { d.listen(ctx) })

@@ -128,13 +128,6 @@ func (p *Proxy) Heal() {
 	p.setMode(forwarding)
 }
 
-// Connections returns the number of open connections.
-func (p *Proxy) Connections() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.links)
-}
-
 func (p *Proxy) setMode(m mode) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

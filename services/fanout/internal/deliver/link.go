@@ -56,9 +56,6 @@ type Handle struct {
 // Link returns the link that the handle is registered on.
 func (h *Handle) Link() *Link { return h.link }
 
-// ID returns the gateway-assigned ID.
-func (h *Handle) ID() uint64 { return h.id }
-
 // Community returns the community of the subscription.
 func (h *Handle) Community() tenant.ID { return h.community }
 

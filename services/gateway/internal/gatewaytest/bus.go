@@ -13,7 +13,6 @@ type Bus struct {
 	mu        sync.Mutex
 	state     BusState
 	listeners map[chan *bus.Msg]string // nil asks for a resync
-	sent      map[string]int
 }
 
 // BusState is how a Bus treats messages.
@@ -45,13 +44,6 @@ func (b *Bus) Set(state BusState) {
 	b.state = state
 }
 
-// Sent returns the number of messages that have been delivered on subject.
-func (b *Bus) Sent(subject string) int {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.sent[subject]
-}
-
 // Notify implements bus.Broadcaster.
 func (b *Bus) Notify(_ context.Context, subject string, payload []byte) error {
 	b.mu.Lock()
@@ -59,10 +51,9 @@ func (b *Bus) Notify(_ context.Context, subject string, payload []byte) error {
 	if b.state == BusDown {
 		return bus.ErrDisconnected
 	}
-	if b.state == BusMute || b.sent == nil {
+	if b.state == BusMute {
 		return nil
 	}
-	b.sent[subject]++
 	for l, wanted := range b.listeners {
 		if wanted == subject {
 			l <- &bus.Msg{Subject: subject, Data: payload}
@@ -80,7 +71,6 @@ func (b *Bus) Listen(
 	b.mu.Lock()
 	if b.listeners == nil {
 		b.listeners = map[chan *bus.Msg]string{}
-		b.sent = map[string]int{}
 	}
 	b.listeners[l] = subject
 	b.mu.Unlock()
