@@ -36,6 +36,13 @@ metadata:
 spec:
   activeDeadlineSeconds: {{ int64 $m.activeDeadlineSeconds }}
   backoffLimit: {{ $m.backoffLimit }}
+  {{- if $hooked }}
+  # After a refusal, retries would outlast Helm's timeout, and could then migrate under the old release.
+  podFailurePolicy:
+    rules:
+      - action: FailJob
+        onExitCodes: {containerName: migrate, operator: In, values: [6]}
+  {{- end }}
   template:
     {{- $pod | nindent 4 }}
 {{- end }}

@@ -3292,6 +3292,11 @@ metadata:
 spec:
   activeDeadlineSeconds: 21600
   backoffLimit: 10
+  # After a refusal, retries would outlast Helm's timeout, and could then migrate under the old release.
+  podFailurePolicy:
+    rules:
+      - action: FailJob
+        onExitCodes: {containerName: migrate, operator: In, values: [6]}
   template:
     metadata:
       labels:

@@ -12,6 +12,12 @@ tests:
     asserts:
       - equal: {path: 'metadata.annotations["helm.sh/hook"]', value: "pre-install,pre-upgrade"}
       - equal: {path: metadata.name, value: apiary-migrate}
+  - it: does not retry a refusal
+    documentSelector: {path: kind, value: Job}
+    asserts:
+      - contains:
+          path: spec.podFailurePolicy.rules
+          content: {action: FailJob, onExitCodes: {containerName: migrate, operator: In, values: [6]}}
   - it: runs during the install of the bundled Postgres, because the pods wait for it
     set: {evaluation.enabled: true}
     documentSelector: {path: kind, value: Job}

@@ -148,7 +148,9 @@ func TestUpgrade_RefusesWithoutAChange(t *testing.T) {
 		_, err := conn.Exec(t.Context(), c.cause)
 		require.NoError(t, err)
 		before := dump(t, url, "--inserts")
-		require.ErrorContains(t, migrate.Up(t.Context(), url), c.want)
+		var refusal migrate.RefusalError
+		require.ErrorAs(t, migrate.Up(t.Context(), url), &refusal)
+		require.ErrorContains(t, refusal, c.want)
 		require.Equal(t, before, dump(t, url, "--inserts"))
 		_, err = conn.Exec(t.Context(), c.remedy)
 		require.NoError(t, err)

@@ -22,15 +22,20 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 )
 
+// RefusalError says why a database cannot be migrated or used. Only an operator can remove the cause.
+type RefusalError string
+
+func (e RefusalError) Error() string { return string(e) }
+
 var (
 	// ErrSchemaBehind means that the database needs migrations.
 	ErrSchemaBehind = errors.New("the database schema is out of date; run `apiary migrate up`")
 	// ErrSchemaTooOld means that the database is older than schema.BaselineVersion.
-	ErrSchemaTooOld = errors.New("the database is from before " + schema.BaselineRelease + ", and was not changed; " +
+	ErrSchemaTooOld = RefusalError("the database is from before " + schema.BaselineRelease + ", and was not changed; " +
 		`upgrade to that version first: run its "apiary migrate up", or its "apiary serve" for a data directory`)
 	// ErrSchemaTooNew means that a later release changed the database in a way that this program cannot
 	// handle.
-	ErrSchemaTooNew = errors.New("the database was upgraded by a newer release of Apiary")
+	ErrSchemaTooNew = RefusalError("the database was upgraded by a newer release of Apiary")
 )
 
 const (
@@ -52,7 +57,7 @@ const (
 
 // Up applies all pending migrations, and then the definitions that have changed. Concurrent calls
 // are serialized. The user in url must own the database and be able to create any missing roles. It
-// changes nothing in a newer database, or if it returns ErrSchemaTooOld or ErrSchemaTooNew.
+// changes nothing in a newer database, or if it returns a RefusalError.
 func Up(ctx context.Context, url string) error {
 	return withProvider(ctx, url, func(p *goose.Provider, version int64) error {
 		// A newer database may have skipped this version, and goose would report it as missing.
@@ -71,7 +76,7 @@ func Up(ctx context.Context, url string) error {
 				"try again when it has ended", err)
 		}
 		if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == codeRaised {
-			return errors.New(refusal.Message)
+			return RefusalError(refusal.Message)
 		}
 		if err != nil {
 			return fmt.Errorf("migrate up: %w", err)

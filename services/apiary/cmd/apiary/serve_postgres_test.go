@@ -159,3 +159,13 @@ func TestPostgres_MigrateChecksTheConnectionLimit(t *testing.T) {
 	require.NotZero(t, code)
 	require.Contains(t, stderr, "can open 23 connections, but the database allows 22")
 }
+
+// The chart's Job relies on this exit code.
+func TestPostgres_MigrateReportsARefusalAsRejected(t *testing.T) {
+	t.Parallel()
+	database := pgtest.Empty(t)
+	execSQL(t, database, `CREATE SCHEMA ingest CREATE TABLE communities ()`)
+	_, stderr, code := apiary(t, home(t), "migrate", "up", "--postgres.url", database)
+	require.Equal(t, 6, code, stderr)
+	require.Contains(t, stderr, "was not changed")
+}

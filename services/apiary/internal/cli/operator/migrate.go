@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -20,13 +21,17 @@ func CheckConnections(ctx context.Context, url string, needed int) error {
 		"lower --postgres.max-conns or the maximum number of replicas, or use a transaction pooler", needed, limit)
 }
 
-// MigrateUp applies pending migrations and prints their names.
+// MigrateUp applies pending migrations and prints their names. A refusal has the exit code
+// command.Rejected, so that the chart's Job does not try again.
 func MigrateUp(ctx context.Context, url string, env command.Env) error {
 	before, err := migrate.List(ctx, url)
-	if err != nil {
-		return err
+	if err == nil {
+		err = migrate.Up(ctx, url)
 	}
-	if err := migrate.Up(ctx, url); err != nil {
+	if errors.As(err, new(migrate.RefusalError)) {
+		return command.WithCode(command.Rejected, err)
+	}
+	if err != nil {
 		return err
 	}
 	applied := []string{}
