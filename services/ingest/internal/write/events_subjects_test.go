@@ -96,13 +96,18 @@ func TestSubjects_HiddenLooksLikeMissing(t *testing.T) {
 	f := newSubjectFixture(t)
 	direct := f.event("alice", nostr.KindDirectMessage, storetest.P("bob"))
 	orphan := f.comment("alice")
-	f.MustAccept(direct, orphan)
+	deleted := f.Chat("owner", "secret", "oops")
+	f.MustAccept(direct, orphan, deleted)
+	f.MustSend("owner", nostr.KindDeletion, "secret", storetest.E(deleted))
 	f.Exec(`UPDATE ingest.events SET audience = '{}' WHERE community_id = $1 AND id = $2`, orphan.Event.ID[:])
 	missing := nostrtest.Tag("e", missingID)
 	want := f.Submit(f.comment("bob", missing))
 	require.Equal(t, fault.Invalid, want.Reason)
 	for name, ve := range map[string]*policy.ValidatedEvent{
 		"hidden":             f.comment("bob", storetest.E(f.thread)),
+		"reply to hidden":    f.event("bob", nostr.KindText, reply(f.thread)),
+		"reply to deleted":   f.event("owner", nostr.KindText, reply(deleted)),
+		"deleted root":       f.event("owner", nostr.KindText, root(deleted), aTag("owner", "30023", "other")),
 		"hidden address":     f.comment("bob", aTag("owner", "30023", "pay")),
 		"missing address":    f.comment("bob", aTag("owner", "30023", "other")),
 		"beside an open one": f.comment("bob", storetest.E(f.thread), storetest.E(f.message)),

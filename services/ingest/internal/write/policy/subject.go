@@ -21,6 +21,8 @@ type Subject struct {
 	quoted bool
 	// version is true for an ID that accompanies an address (NIP-22). That version may have been replaced.
 	version bool
+	// marked is true if the tag makes the event a reply, whatever its kind (NIP-10).
+	marked bool
 }
 
 // SubjectKey identifies a subject in a community.
@@ -46,8 +48,8 @@ func (ve *ValidatedEvent) parseSubjects() {
 		return
 	}
 	hasAddress := map[string]bool{"E": ev.Tags.Count("A") > 0, "e": ev.Tags.Count("a") > 0}
-	add := func(name, value string) {
-		s := Subject{quoted: name == "q", version: hasAddress[name]}
+	add := func(name, value string, marked bool) {
+		s := Subject{quoted: name == "q", version: hasAddress[name], marked: marked}
 		if id, err := nostr.ParseID(strings.ToLower(value)); err == nil {
 			s.ID = id
 		} else if at, author, ok := ParseAddress(value); ok {
@@ -59,13 +61,13 @@ func (ve *ValidatedEvent) parseSubjects() {
 	}
 	for _, tag := range ev.Tags {
 		if kind.IsSubjectTag(tag) {
-			add(tag.Key(), tag.Value())
+			add(tag.Key(), tag.Value(), len(tag) > 3 && (tag[3] == "root" || tag[3] == "reply"))
 		}
 	}
 	if ev.Kind == nostr.KindRepost || ev.Kind == nostr.KindGenericRepost {
 		var embedded struct{ ID string }
 		if json.Unmarshal([]byte(ev.Content), &embedded) == nil && embedded.ID != "" {
-			add("e", embedded.ID)
+			add("e", embedded.ID, false)
 		}
 	}
 }
@@ -105,6 +107,8 @@ func (ve *ValidatedEvent) authorReads(h string, st *State) bool {
 // requires reports whether the event must be rejected if s is not found.
 func (ve *ValidatedEvent) requires(s Subject, st *State) bool {
 	switch {
+	case s.marked && ve.Import == nil:
+		return !st.Communities[ve.Community].Public
 	case s.version, ve.Import == nil && st.Communities[ve.Community].Public:
 		return false
 	case ve.Import != nil && !ve.Import.Complete: // an export does not say which channel an event has inherited
