@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
@@ -283,4 +284,39 @@ func TestHuddle_ChatFollowsParentAfterTheEnd(t *testing.T) {
 	f.PutMember(f.Community, "dave", access.RoleGuest)
 	require.False(t, f.isMember("dave", id))
 	require.True(t, f.isMember("bob", id))
+}
+
+func TestHuddle_ChatFollowsParentThroughTheTrash(t *testing.T) {
+	f := newPrivateHuddles(t, "bob")
+	chat := func() string {
+		id := f.start("bob")
+		f.MustAccept(f.Chat("bob", id, "notes"))
+		return id
+	}
+	finished := chat()
+	deleted := chat()
+	f.sweep()
+	f.MustSend("bob", nostr.KindDeleteChannel, deleted)
+	running := chat()
+
+	f.MustSend("owner", nostr.KindDeleteChannel, "hall")
+	require.False(t, f.isMember("bob", finished))
+	require.False(t, f.isMember("bob", running))
+	f.sweep()
+	operator := f.Caller("operator")
+	page, err := f.Trash().List(t.Context(), operator, api.TrashQuery{HostQuery: api.HostQuery{Host: "one.example"}})
+	require.NoError(t, err)
+	require.Len(t, page.Items, 2)
+
+	hall := api.TrashRequest{CommunityRef: api.CommunityRef{Host: "one.example"}, TrashRef: page.Items[0].TrashRef}
+	_, err = f.Trash().Restore(t.Context(), operator, hall)
+	require.NoError(t, err)
+	require.True(t, f.isMember("bob", finished))
+	require.True(t, f.isMember("bob", running))
+	require.False(t, f.isMember("bob", deleted))
+
+	f.MustSend("owner", nostr.KindDeleteChannel, "hall")
+	_, err = f.Trash().Erase(t.Context(), operator, hall)
+	require.NoError(t, err)
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.channels WHERE h <> $1`, deleted))
 }

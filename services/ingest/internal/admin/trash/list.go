@@ -48,13 +48,15 @@ type itemRow struct {
 	Position string
 }
 
+// sqlList omits the huddle chats that follow their channel.
 var sqlList = stmt.Query3[tenant.ID, string, int, itemRow](`
 SELECT i.type, i.id, i.deleted_at, p.position,
     coalesce(nullif(encode(i.deleted_by, 'hex'), repeat('0', 64)), '') AS deleted_by,
     coalesce((SELECT c.name FROM ingest.channels_by_id($1, i.channel_id) AS c), '') AS channel_name
 FROM `+itemsOf("$1")+` AS i
 CROSS JOIN LATERAL (SELECT encode(timestamptz_send(i.deleted_at), 'hex') || i.type || i.id) AS p (position)
-WHERE $2::text = '' OR p.position < $2 ORDER BY p.position DESC LIMIT $3`, usesItems, scansItems)
+WHERE ($2::text = '' OR p.position < $2) AND (i.type <> 'channel' OR i.deleted_by IS NOT NULL)
+ORDER BY p.position DESC LIMIT $3`, usesItems, scansItems)
 
 // dueItems ends a query for the items of community c that were deleted before $1. The period starts again when a
 // legal hold ends.
@@ -110,7 +112,7 @@ func (s *Server) sweep(ctx context.Context, community tenant.ID, before clock.Ti
 			return err
 		}
 		for _, item := range items {
-			// A repository may have gone with its channel.
+			// A repository or a huddle chat may have gone with its channel.
 			if err := erase(ctx, tx, item); err != nil && !errors.Is(err, pgx.ErrNoRows) {
 				return err
 			}

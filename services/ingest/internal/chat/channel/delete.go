@@ -3,6 +3,7 @@ package channel
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
@@ -17,7 +18,19 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
-var sqlHideChannel = stmt.Exec3[tenant.ID, int64, nostr.PubKey](`
+// sqlChats returns the chats of channel $2's huddles, except those that were deleted separately. The others follow
+// the channel through the trash, where their deleted_by is NULL. $3 selects the deleted chats or the live ones.
+var sqlChats = stmt.Query3[tenant.ID, int64, bool, string](`
+SELECT c.h FROM (
+    SELECT channel_id FROM ingest.huddle_chats WHERE parent_id = $2 AND community_id = $1
+    UNION
+    SELECT channel_id FROM ingest.huddles
+    WHERE community_id = $1 AND public.whole_community(community_id) AND parent_id = $2) AS chat
+CROSS JOIN ingest.channels_by_id($1, chat.channel_id) AS c
+WHERE c.deleted_by IS NULL AND (c.deleted_at IS NOT NULL) = $3`,
+	stmt.Uses("huddle_chats_parent"), stmt.ScansCommunity("huddles"))
+
+var sqlHideChannel = stmt.Exec3[tenant.ID, int64, []byte](`
 UPDATE ingest.channels
 SET deleted_at = now(), deleted_by = $3, was_open = visibility = 'open', was_archived = archived_at IS NOT NULL,
     visibility = 'private', archived_at = coalesce(archived_at, now())
@@ -28,7 +41,7 @@ UPDATE ingest.channels
 SET deleted_at = NULL, deleted_by = NULL, was_open = NULL, was_archived = NULL,
     visibility = CASE WHEN was_open THEN 'open' ELSE 'private' END,
     archived_at = CASE WHEN was_archived THEN archived_at END,
-    ttl_deadline = now() + make_interval(secs => ttl_seconds)
+    ttl_deadline = now() + make_interval(secs => ttl_seconds), snapshot_due = snapshot_due OR deleted_by IS NULL
 WHERE community_id = $1 AND h = $2 AND num_nulls(deleted_at) = 0 RETURNING id`)
 
 // sqlExpireDeletion removes the command that deleted a channel, which clients and imports would still obey.
@@ -81,22 +94,61 @@ func deleteChannel(ctx context.Context, tx *txn.Tx, d *Delete) (policy.Verdict, 
 
 // destroy hides a channel and tells its members.
 func destroy(ctx context.Context, tx *txn.Tx, ch *Channel) error {
-	// Fanout must not deliver this transaction's events based on access that it cached earlier.
-	if err := bumpACL(ctx, tx, ch); err != nil {
+	if err := notifyMembers(ctx, tx, ch, nostr.KindMemberRemoved); err != nil {
 		return err
 	}
-	if err := notifyMembers(ctx, tx, ch, nostr.KindMemberRemoved); err != nil {
+	return hideWithChats(ctx, tx, ch, tx.Actor[:])
+}
+
+// hideWithChats emits no events, because the number of chats could exceed any budget.
+func hideWithChats(ctx context.Context, tx *txn.Tx, ch *Channel, deletedBy []byte) error {
+	// Fanout must not deliver this transaction's events based on access that it cached earlier.
+	if err := bumpACL(ctx, tx, ch); err != nil {
 		return err
 	}
 	if err := tx.Run(ctx, "hide members", sqlHideMembers(tx.Community, ch.ID)); err != nil {
 		return err
 	}
-	return tx.Run(ctx, "hide channel", sqlHideChannel(tx.Community, ch.ID, tx.Actor))
+	if err := tx.Run(ctx, "hide channel", sqlHideChannel(tx.Community, ch.ID, deletedBy)); err != nil {
+		return err
+	}
+	return eachChat(ctx, tx, sqlChats(tx.Community, ch.ID, false), func(h string) error {
+		chat, err := Load(ctx, tx, h, tx.Actor)
+		if err != nil {
+			return err
+		}
+		return hideWithChats(ctx, tx, chat, nil)
+	})
+}
+
+func eachChat(ctx context.Context, tx *txn.Tx, query *stmt.Rows[string], visit func(h string) error) error {
+	chats, err := query.All(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("find huddle chats: %w", err)
+	}
+	for _, h := range chats {
+		// A chat that has served two huddles can be reached twice.
+		if err := visit(h); err != nil && !errors.Is(err, pgx.ErrNoRows) {
+			return err
+		}
+	}
+	return nil
 }
 
 // Restore brings back the deleted channel h with those of its members who have not left meanwhile, and returns it.
 // It returns pgx.ErrNoRows if there is no such channel. It requires the community lock.
 func Restore(ctx context.Context, tx *txn.Tx, h string) (*Channel, error) {
+	ch, err := showWithChats(ctx, tx, h)
+	if err != nil {
+		return nil, err
+	}
+	if err := notifyMembers(ctx, tx, ch, nostr.KindMemberAdded); err != nil {
+		return nil, err
+	}
+	return ch, emitSnapshot(ctx, tx, ch, allParts)
+}
+
+func showWithChats(ctx context.Context, tx *txn.Tx, h string) (*Channel, error) {
 	id, err := sqlShowChannel(tx.Community, h).One(ctx, tx.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("restore channel: %w", err)
@@ -115,20 +167,29 @@ func Restore(ctx context.Context, tx *txn.Tx, h string) (*Channel, error) {
 	if err := bumpACL(ctx, tx, ch); err != nil {
 		return nil, err
 	}
-	if err := notifyMembers(ctx, tx, ch, nostr.KindMemberAdded); err != nil {
-		return nil, err
-	}
-	return ch, emitSnapshot(ctx, tx, ch, allParts)
+	return ch, eachChat(ctx, tx, sqlChats(tx.Community, id, true), func(chat string) error {
+		_, err := showWithChats(ctx, tx, chat)
+		return err
+	})
 }
 
-// Erase frees the ID of the deleted channel h, and leaves its events to Store.SweepDeleted. It returns the
-// channel's database key, or pgx.ErrNoRows if there is no such channel. It requires the community lock.
-func Erase(ctx context.Context, tx *txn.Tx, h string) (int64, error) {
+// Erase frees the IDs of the deleted channel h and its huddles' chats, and leaves their events to
+// Store.SweepDeleted. It calls erased with the database key of each. It returns pgx.ErrNoRows if there is no such
+// channel. It requires the community lock.
+func Erase(ctx context.Context, tx *txn.Tx, h string, erased func(id int64) error) error {
 	ch, err := Read(ctx, tx.Reader, h)
 	if err != nil || !ch.Deleted {
-		return 0, cmp.Or(err, pgx.ErrNoRows)
+		return cmp.Or(err, pgx.ErrNoRows)
 	}
-	return ch.ID, tx.Run(ctx, "erase channel", sqlDropChannel(tx.Community, ch.ID, true))
+	if err := tx.Run(ctx, "erase channel", sqlDropChannel(tx.Community, ch.ID, true)); err != nil {
+		return err
+	}
+	if err := erased(ch.ID); err != nil {
+		return err
+	}
+	return eachChat(ctx, tx, sqlChats(tx.Community, ch.ID, true), func(chat string) error {
+		return Erase(ctx, tx, chat, erased)
+	})
 }
 
 // dropChannel deletes a channel for good.
