@@ -49,7 +49,7 @@ func TestHistory(t *testing.T) {
 		"private content": testPrivateContent, "resume": testResume, "sync": testSync, "sync limits": testSyncLimits,
 		"vanish scope": testVanishScope, "channel ID collision": testChannelCollision, "sync hides IDs": testSyncHidesIDs,
 		"local channel": testLocalChannel, "channel origin": testChannelOrigin, "repeated import": testRepeatedImport,
-		"bans": testBans, "Buzz dump": testBuzzDump, "sync without NIP-77": testSyncUnsupported,
+		"bans": testBans, "Buzz dump": testBuzzDump, "sync without NIP-77": testSyncUnsupported, "channel": testOneChannel,
 		"Slack": testSlack, "downloads": testImportRestrictsDownloads, "replaced key": testReplacedKey,
 		"modes of events": testEventModes, "modes of Slack": testSlackModes, "modes of sync": testSyncModes,
 	} {
@@ -85,8 +85,12 @@ func jsonLines(events ...*nostr.Event) string {
 func (h *historyTest) run(args ...string) (result map[string]any) {
 	h.Helper()
 	out, stderr, code := apiary(h.T, h.dir, append(args, "--data", "data", "--json")...)
-	require.Zero(h, code, stderr)
-	require.NoError(h, json.Unmarshal([]byte(out), &result), out)
+	require.NoError(h, json.Unmarshal([]byte(out), &result), out+stderr)
+	if rejected, _ := result["rejected"].(float64); rejected > 0 {
+		require.Equal(h, 6, code, stderr)
+	} else {
+		require.Zero(h, code, stderr)
+	}
 	return result
 }
 

@@ -115,3 +115,15 @@ func TestImportBuzz_KeepsTheReadersOfAnOpenRelay(t *testing.T) {
 	require.Equal(t, map[string]string{"events": "1/0", "workflows": "1/0"}, b.move("--buzz.open", "--final"))
 	b.requireSameReaders(commit)
 }
+
+func testOneChannel(h *historyTest) {
+	h.create("copy.test", "closed")
+	h.create("live.test", "closed")
+	message := h.event("alice", 9, "message", "h c")
+	h.load("copy.test", h.event("source", 39000, "", "d c"), h.event("source", 39000, "", "d other"), message,
+		h.event("bob", 1111, "comment", eTag(message)), h.event("bob", 9, "c", "h other"), h.event("bob", 1, "note"))
+	key := h.run("export", "copy.test", "out", "--channel", "c")["source_key"].(string)
+	require.Subset(h, h.run("import", "live.test", "out", "--source-key", key), map[string]any{"channels": 1.0})
+	h.requireVisible("live.test", "live.test", "message comment")
+	h.fails("no channel", "export", "copy.test", "out", "--channel", "missing")
+}

@@ -6,11 +6,13 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"path/filepath"
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/operator"
@@ -24,6 +26,8 @@ type Export struct {
 	File  string `arg:"" optional:"" default:"-" help:"Output file, or - for standard output. A .gz or .zst suffix selects compression."`
 	Since *int64 `help:"Omit events created before this time, in Unix seconds." env:"-" placeholder:"TIME"`
 	Until *int64 `help:"Omit events created after this time, in Unix seconds." env:"-" placeholder:"TIME"`
+
+	Channel string `help:"Export only the events and the state of this channel." env:"-" placeholder:"ID"`
 }
 
 type exportResult struct {
@@ -58,6 +62,9 @@ func (c *Export) Run(ctx context.Context, env command.Env) error {
 
 func (c *Export) write(ctx context.Context, from *community, w io.Writer, bar *progress.Bar, r *exportResult) error {
 	if err := from.scan(ctx, c.Since, c.Until, func(e *ingestv1.ExportedEvent) error {
+		if c.Channel != "" && e.GetChannel() != c.Channel {
+			return nil
+		}
 		r.Events++
 		_ = bar.Add(1)
 		return writeLine(w, e.GetRaw())
@@ -68,15 +75,30 @@ func (c *Export) write(ctx context.Context, from *community, w io.Writer, bar *p
 	stream, err := from.ingest.ExportState(ctx, &ingestv1.ExportStateRequest{Community: int64(from.id)})
 	for err == nil {
 		var state *ingestv1.ExportStateResponse
-		if state, err = stream.Recv(); err == nil {
+		if state, err = stream.Recv(); err == nil && c.includesState(state.GetRaw()) {
 			r.SourceKey = hex.EncodeToString(state.GetPubkey())
 			err = writeLine(w, state.GetRaw())
 		}
 	}
-	if errors.Is(err, io.EOF) {
-		return nil
+	if !errors.Is(err, io.EOF) {
+		return operator.Explain("export channel state", "ingest", err)
 	}
-	return operator.Explain("export channel state", "ingest", err)
+	if r.SourceKey == "" {
+		return command.WithCode(command.NotFound, fmt.Errorf("no channel has the ID %q", c.Channel))
+	}
+	return nil
+}
+
+func (c *Export) includesState(raw []byte) bool {
+	if c.Channel == "" {
+		return true
+	}
+	state, err := wire.DecodeEvent(raw, wire.Limits{})
+	if err != nil {
+		return false
+	}
+	channel, _ := state.Tags.First("d")
+	return channel == c.Channel
 }
 
 // writeFile is command.WriteFile with the compression that the suffix of path selects.

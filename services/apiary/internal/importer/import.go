@@ -75,7 +75,10 @@ func (c *Import) Run(ctx context.Context, env command.Env) error {
 		if err != nil {
 			return err
 		}
-		return env.Print(result, "%s", result)
+		if err := env.Print(result, "%s", result); err != nil || result.Rejected == 0 {
+			return err
+		}
+		return command.WithCode(command.Rejected, fmt.Errorf("some events were rejected; see %s", result.Report))
 	})
 }
 
