@@ -379,6 +379,8 @@ type Retention struct {
 	Days int32 `json:"days"`
 	// Channels lists the channels with their own retention period, by ID.
 	Channels map[string]int32 `json:"channels"`
+	// InForce has the periods that apply until a shorter one starts, by channel ID. The empty key is the community.
+	InForce map[string]int32 `json:"in_force,omitempty"`
 	// Expired is set only in a preview.
 	Expired *Expired `json:"expired,omitempty"`
 }

@@ -5608,6 +5608,10 @@ components:
           additionalProperties: {type: integer}
           type: object
           description: channels lists the channels with their own retention period, by ID.
+        in_force:
+          additionalProperties: {type: integer}
+          type: object
+          description: in_force has the periods that apply until a shorter one starts, by channel ID. The empty key is the community.
         expired:
           $ref: '#/components/schemas/Expired'
           description: expired is set only in a preview.

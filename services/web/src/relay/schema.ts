@@ -5168,6 +5168,10 @@ export interface components {
             channels: {
                 [key: string]: number;
             };
+            /** @description in_force has the periods that apply until a shorter one starts, by channel ID. The empty key is the community. */
+            in_force?: {
+                [key: string]: number;
+            };
             /** @description expired is set only in a preview. */
             expired?: components["schemas"]["Expired"];
         };

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -24,10 +25,9 @@ type retentionCmd struct {
 
 func (c *retentionCmd) Run(ctx context.Context, env command.Env) error {
 	in := api.RetentionChange{Host: string(c.Host), Channel: c.Channel}
-	var days int32
 	if c.Period != "" || c.Channel != "" {
-		var err error
-		if days, err = parsePeriod(c.Period); err != nil {
+		days, err := parsePeriod(c.Period)
+		if err != nil {
 			return err
 		}
 		in.Days = &days
@@ -36,21 +36,36 @@ func (c *retentionCmd) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	rows := [][]any{{"SCOPE", "PERIOD"}, {"community", formatPeriod(out.Days)}}
-	for _, h := range slices.Sorted(maps.Keys(out.Channels)) {
-		rows = append(rows, []any{"#" + h, formatPeriod(out.Channels[h])})
-	}
+	rows := periodRows(out)
 	result := command.Fields{"host": c.Host, "days": out.Days, "channels": out.Channels}
+	if len(out.InForce) > 0 {
+		result["in_force"] = out.InForce
+		env.Notef("a shorter period starts 7 days after it was set; preview its permanent deletion with --dry-run")
+	}
 	if e := out.Expired; e != nil {
 		result["events"] = e.Events
 		result["files"] = e.Files
 		result["file_bytes"] = e.FileBytes
 		rows = append(rows, []any{fmt.Sprintf("dry run: would delete %d events and %d files (%s)",
 			e.Events, e.Files, humanize.IBytes(uint64(e.FileBytes)))})
-	} else if days > 0 || days == retention.Default && out.Days > 0 {
-		env.Notef("a shorter period starts after 7 days; preview its permanent deletion with --dry-run")
 	}
 	return env.Table(result, rows)
+}
+
+func periodRows(r api.Retention) [][]any {
+	periods := map[string]string{"": formatPeriod(r.Days)}
+	for h, days := range r.Channels {
+		periods[h] = formatPeriod(days)
+	}
+	for h, days := range r.InForce {
+		periods[h] = fmt.Sprintf("%s (%s pending)", formatPeriod(days), cmp.Or(periods[h], "default"))
+	}
+	rows := [][]any{{"SCOPE", "PERIOD"}, {"community", periods[""]}}
+	delete(periods, "")
+	for _, h := range slices.Sorted(maps.Keys(periods)) {
+		rows = append(rows, []any{"#" + h, periods[h]})
+	}
+	return rows
 }
 
 // apply returns the policy that results from a change.

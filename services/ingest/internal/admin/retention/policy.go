@@ -107,18 +107,23 @@ func (p *policy) set(channel string, days int32) error {
 	return fault.New(fault.NotFound, "no channel has this ID")
 }
 
-// postpone replaces the periods that have not started with those that still apply.
-func (p *policy) postpone() {
+// postpone replaces the periods that have not started with those that still apply. It returns the latter, as in
+// api.Retention.InForce.
+func (p *policy) postpone() map[string]int32 {
+	inForce := map[string]int32{}
 	if p.previous != nil {
 		p.days = *p.previous
+		inForce[""] = p.days
 	}
 	for id, c := range p.channels {
 		// A channel that now follows the community can have gained a period that is longer than its previous one.
 		days := p.period(id)
 		if c.Previous != nil && days != retention.Forever && (*c.Previous == retention.Forever || *c.Previous > days) {
 			c.Days = *c.Previous
+			inForce[c.H] = c.Days
 		}
 	}
+	return inForce
 }
 
 // period returns the number of days for which a channel's history is kept. 0 means no channel.
@@ -174,7 +179,9 @@ func (s *Server) Get(ctx context.Context, _ httpapi.Caller, in api.HostQuery) (a
 	if err != nil {
 		return api.Retention{}, err
 	}
-	return p.describe(), nil
+	out := p.describe()
+	out.InForce = p.postpone()
+	return out, nil
 }
 
 // SetChannel implements api.SetChannelRetention.
@@ -192,7 +199,10 @@ func (s *Server) SetChannel(ctx context.Context, c httpapi.Caller, in api.Retent
 		}
 		return settings.ScheduleSweep(ctx, tx, in.Channel, int(*in.Days))
 	})
-	return p.describe(), err
+	if err != nil {
+		return api.Retention{}, err
+	}
+	return s.Get(ctx, c, api.HostQuery{Host: in.Host})
 }
 
 // Preview implements api.PreviewRetention.
