@@ -41,7 +41,7 @@ var allowances = map[string]allowance{
 	// An agent has its own key, so it edits only its own words.
 	ScopeTurn: {
 		writes: []nostr.Kind{nostr.KindMessageEdit, nostr.KindOpenConversation},
-		tags:   []string{"broadcast", "request"},
+		tags:   []string{"attachments", "broadcast", "request"},
 	},
 	ScopeReposRead: {reads: []nostr.Kind{
 		nostr.KindGitRepository, nostr.KindGitState, nostr.KindGitPatch, nostr.KindGitPullRequest,

@@ -63,7 +63,10 @@ func Reply(to *nostr.Event, text string) *nostr.Event {
 	} else if _, isReply := markedEventID(to.Tags, "reply"); !isReply {
 		reply.Tags = append(reply.Tags, nostr.Tag{"e", parent, "", "root"})
 	}
-	reply.Tags = append(reply.Tags, nostr.Tag{"e", parent, "", "reply"}, nostr.Tag{"p", Author(to).String()})
+	reply.Tags = append(reply.Tags, nostr.Tag{"e", parent, "", "reply"})
+	if author := Author(to); !author.IsZero() {
+		reply.Tags = append(reply.Tags, nostr.Tag{"p", author.String()})
+	}
 	return reply
 }
 

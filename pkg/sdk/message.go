@@ -104,6 +104,20 @@ func (c *Client) Thread(ctx context.Context, id nostr.ID, page Page) (Messages, 
 	return c.read(ctx, thread, page)
 }
 
+// ReplyTarget returns the event to pass to [Reply], or ErrNotFound. For the deleted root of a thread, the event
+// has only the ID, the channel and the kind of the replies.
+func (c *Client) ReplyTarget(ctx context.Context, id nostr.ID) (*nostr.Event, error) {
+	message, err := c.Event(ctx, id)
+	if !errors.Is(err, ErrNotFound) {
+		return message.Event, err
+	}
+	reply, err := c.anyReply(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return &nostr.Event{ID: id, Kind: reply.Kind, Tags: channelTags(reply.Event)}, nil
+}
+
 // anyReply returns a message that names id as its parent or root, or ErrNotFound.
 func (c *Client) anyReply(ctx context.Context, id nostr.ID) (Event, error) {
 	for e, err := range c.Events(ctx, Tagged('e', []string{id.String()}, api.MessageKinds()...)) {
@@ -334,7 +348,7 @@ func target(e Event) (id string) {
 }
 
 // EditMessage replaces the text of a message. Unlike publishing [Edit], it also takes effect if
-// there was another edit in the same second.
+// there was another edit in the same second, and keeps the attachments that the latest edit has set.
 func (c *Client) EditMessage(ctx context.Context, message *nostr.Event, text string) (Receipt, error) {
 	edit, err := Edit(message, text)
 	if err != nil {
@@ -343,7 +357,18 @@ func (c *Client) EditMessage(ctx context.Context, message *nostr.Event, text str
 	if err := c.TagEmoji(ctx, edit); err != nil {
 		return Receipt{}, err
 	}
-	return c.supersede(ctx, Tagged('e', []string{message.ID.String()}, nostr.KindMessageEdit), edit)
+	for previous, err := range c.Events(ctx, Tagged('e', []string{message.ID.String()}, nostr.KindMessageEdit)) {
+		if err != nil {
+			return Receipt{}, err
+		}
+		if target(previous) == message.ID.String() {
+			edit.CreatedAt = max(time.Now().Unix(), previous.CreatedAt+1)
+			edit.Tags = slices.AppendSeq(edit.Tags, previous.Tags.All("imeta"))
+			edit.Tags = slices.AppendSeq(edit.Tags, previous.Tags.All("attachments"))
+			break
+		}
+	}
+	return c.Publish(ctx, edit)
 }
 
 // Unreact deletes the user's reaction to an event, or returns ErrNotFound.

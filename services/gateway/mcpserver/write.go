@@ -48,14 +48,18 @@ func (w workspace) compose(ctx context.Context, channel, parent, text string) (e
 	}
 	switch {
 	case parent != "":
-		target, err := w.message(ctx, parent)
+		id, err := w.messageID(ctx, parent)
+		if err != nil {
+			return nil, err
+		}
+		target, err := w.relay.ReplyTarget(ctx, id)
 		if err != nil {
 			return nil, err
 		}
 		if h, ok := target.Channel(); !ok || channel != "" && h != c.ID {
 			return nil, fmt.Errorf("%w: message %s is not in the channel", sdk.ErrInvalid, short(target.ID))
 		}
-		event = sdk.Reply(target.Event, text)
+		event = sdk.Reply(target, text)
 	case c.Type == "forum":
 		event = sdk.NewForumPost(c.ID, text)
 	default:

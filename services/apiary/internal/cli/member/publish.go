@@ -231,7 +231,11 @@ func (c *replyCmd) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	return c.onTarget(ctx, env, func(ctx context.Context, relay *sdk.Client, target *nostr.Event) (sdk.Receipt, error) {
+	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
+		target, err := relay.ReplyTarget(ctx, c.Event.ID)
+		if err != nil {
+			return sdk.Receipt{}, err
+		}
 		return c.publish(ctx, env, relay, sdk.Reply(target, text))
 	})
 }
@@ -272,10 +276,15 @@ func (c *editCmd) Run(ctx context.Context, env command.Env) error {
 
 type deleteCmd struct {
 	targetFlags `embed:""`
-	Reason      string `help:"Reason for the deletion." env:"-" placeholder:"TEXT"`
+	Reason      string `help:"Reason for the deletion." env:"-" placeholder:"TEXT" xor:"hidden"`
+	Hidden      bool   `help:"Delete your own message that you can no longer read, such as one in the trash. Needs the whole ID. The relay does not say whether it had the message." env:"-" xor:"hidden"`
 }
 
 func (c *deleteCmd) Run(ctx context.Context, env command.Env) error {
+	if c.Hidden { // it has no reason, because the request is public if the message is already gone
+		request := &nostr.Event{Kind: nostr.KindDeletion, Tags: nostr.Tags{{"e", c.Event.ID.String()}}}
+		return c.execute(ctx, env, request, "requested the deletion of %s", c.Event.ID)
+	}
 	return c.onTarget(ctx, env, func(ctx context.Context, relay *sdk.Client, target *nostr.Event) (sdk.Receipt, error) {
 		return relay.Publish(ctx, sdk.Delete(target, relay.PubKey(), c.Reason))
 	})
