@@ -36,7 +36,7 @@ var (
 	// RenewTurn extends a turn by TurnLease, and records its progress.
 	RenewTurn = define[TurnRenewal, TurnOrder](Route{
 		Pattern: "POST /api/turns/{turn}/progress", Service: Ingest, Caller: Member, Scopes: []string{ScopeAgent},
-		MaxBody: 64 << 10, RateLimit: LiveEvents,
+		MaxBody: 512 << 10, RateLimit: LiveEvents,
 	})
 	// FinishTurn posts the reply and revokes the turn's credential. Repeating it has no effect.
 	FinishTurn = define[TurnResult, Empty](Route{

@@ -65,11 +65,14 @@ type TurnProgress struct {
 	Omitted int        `json:"omitted,omitempty"`
 	// Text is the agent's latest narration.
 	Text string `json:"text,omitempty"`
+	// Reply is the finished reply, while the harness saves the turn's files. StopTurn posts it. A TurnStatus omits it.
+	Reply string `json:"reply,omitempty"`
 }
 
-// Trim returns a copy of p whose JSON has at most 48 KiB. It drops the oldest outputs first, and then the
-// oldest tool calls. It drops the harness's steps last, so that a program cannot displace them.
+// Trim returns a copy of p without Reply, whose JSON has at most 48 KiB. It drops the oldest outputs first, and then
+// the oldest tool calls. It drops the harness's steps last, so that a program cannot displace them.
 func (p TurnProgress) Trim() TurnProgress {
+	p.Reply = ""
 	dropped := max(len(p.Tools)-maxToolSteps, 0)
 	p.Omitted = min(max(p.Omitted, 0), maxOmittedSteps) + dropped
 	p.Plan = withoutOutput(trimSteps(p.Plan[:min(len(p.Plan), maxPlanSteps)]))
@@ -101,8 +104,9 @@ func dropOldest(steps []TurnStep, n int) (kept []TurnStep) {
 	return kept[n:]
 }
 
-// WithoutOutput returns a copy of p that has no output of tool calls.
+// WithoutOutput returns a copy of p that has no output of tool calls, and no Reply.
 func (p TurnProgress) WithoutOutput() TurnProgress {
+	p.Reply = ""
 	p.Tools = withoutOutput(p.Tools)
 	return p
 }

@@ -1503,7 +1503,7 @@ paths:
       operationId: RenewTurn
       tags: [turn]
       summary: Extends a turn by TurnLease, and records its progress
-      description: 'Caller: member. Maximum body: 64 KiB.'
+      description: 'Caller: member. Maximum body: 512 KiB.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: [agent]}]
       parameters: [{name: turn, in: path, required: true, schema: {type: string}}]
       requestBody:
@@ -6412,6 +6412,9 @@ components:
           description: tools lists the latest 100 tool calls, oldest first. omitted is the number of earlier calls.
         omitted: {type: integer}
         text: {type: string, description: text is the agent's latest narration.}
+        reply:
+          type: string
+          description: reply is the finished reply, while the harness saves the turn's files. StopTurn posts it. A TurnStatus omits it.
       type: object
       description: TurnProgress is a snapshot of a turn's work, as the agent reported it.
     TurnRenewal:
@@ -6423,6 +6426,9 @@ components:
           description: tools lists the latest 100 tool calls, oldest first. omitted is the number of earlier calls.
         omitted: {type: integer}
         text: {type: string, description: text is the agent's latest narration.}
+        reply:
+          type: string
+          description: reply is the finished reply, while the harness saves the turn's files. StopTurn posts it. A TurnStatus omits it.
         tokens:
           type: integer
           description: tokens is the number of the model's tokens that the turn has used so far.
@@ -6500,6 +6506,9 @@ components:
           description: tools lists the latest 100 tool calls, oldest first. omitted is the number of earlier calls.
         omitted: {type: integer}
         text: {type: string, description: text is the agent's latest narration.}
+        reply:
+          type: string
+          description: reply is the finished reply, while the harness saves the turn's files. StopTurn posts it. A TurnStatus omits it.
       type: object
       required: [turn, agent, asker, owner, thread, prompt, state, attempts]
       description: TurnStatus describes a turn to the readers of its thread. It is also the content of events of kinds 24201 and 44201. It omits the output of tool calls.

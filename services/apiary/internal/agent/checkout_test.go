@@ -144,6 +144,7 @@ func TestCollect_SaysThatWorkIsNotPushed(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, step.isUnpushed, dir.Unpushed, step.script)
 		require.Equal(t, step.isUnpushed, strings.Contains(strings.Join(running.notes, " "), "not pushed"), step.script)
+		require.Equal(t, step.isUnpushed, strings.Contains(running.renewal().Reply, "not pushed"), "the reply for Stop")
 	}
 }
 

@@ -80,6 +80,8 @@ type turn struct {
 	// notes and attachments are added to the reply. They accumulate across pauses.
 	notes       []string
 	attachments []attachment
+	// finished is the reply that the relay posts if someone stops the turn while its files are being saved.
+	finished atomic.Pointer[api.TurnResult]
 }
 
 // answer runs the turn and reports its outcome. If ctx is canceled, or the lease or the container is lost,
@@ -165,16 +167,12 @@ func (t *turn) finish(ctx context.Context, result api.TurnResult, failure error)
 	} else if result.Text == "" && len(t.attachments) == 0 && !result.Yielded {
 		result.Text = "I finished without a response."
 	}
-	attach(&result, t.attachments)
-	if len(t.notes) > 0 {
-		result.Text += "\n\n(" + strings.Join(t.notes, " ") + ")"
-	}
-	result.Text += explainLostGrants(t.launcher.grants, t.claim.Turn)
+	result = t.annotate(result)
 	used := t.activity.Tokens()
 	result.InputTokens = used.Input
 	result.OutputTokens = used.Output
 	result.Turn = t.claim.Turn.ID
-	result.Progress = t.renewal().TurnProgress
+	result.Progress = t.renewal().Trim()
 	_, err := call(ctx, t.relay, api.FinishTurn, result)
 	if errors.Is(err, sdk.ErrInvalid) { // otherwise the turn would run again, for the same result
 		result.Text = ""
@@ -187,6 +185,16 @@ func (t *turn) finish(ctx context.Context, result api.TurnResult, failure error)
 		return
 	}
 	t.log.InfoContext(ctx, "turn finished", slog.Int64("tokens", result.InputTokens+result.OutputTokens))
+}
+
+// annotate returns result with the attachments and the notes so far.
+func (t *turn) annotate(result api.TurnResult) api.TurnResult {
+	attach(&result, t.attachments)
+	if len(t.notes) > 0 {
+		result.Text += "\n\n(" + strings.Join(t.notes, " ") + ")"
+	}
+	result.Text += explainLostGrants(t.launcher.grants, t.claim.Turn)
+	return result
 }
 
 // addNote adds a remark to the reply, once. The model also receives the notes that precede its prompt.
@@ -244,7 +252,11 @@ func (t *turn) yieldDuringApproval() {
 func (t *turn) renewal() api.TurnRenewal {
 	progress := t.transcript.Progress()
 	progress.Tools = append(progress.Tools, t.activity.Steps()...)
-	return api.TurnRenewal{Turn: t.claim.Turn.ID, TurnProgress: progress.Trim(), Tokens: t.activity.Tokens().Total()}
+	progress = progress.Trim()
+	if result := t.finished.Load(); result != nil {
+		progress.Reply = result.Text
+	}
+	return api.TurnRenewal{Turn: t.claim.Turn.ID, TurnProgress: progress, Tokens: t.activity.Tokens().Total()}
 }
 
 // nextRenewal waits until a renewal is due, and returns a channel to close after it. It returns nil if ctx is done.
@@ -327,6 +339,9 @@ func (t *turn) run(ctx context.Context) (api.TurnResult, error) {
 	}
 	t.addNote(w.checkout.ReplyNote)
 	err = t.converse(ctx, w, p, dir, message)
+	if err == nil {
+		t.finished.Store(new(t.annotate(api.TurnResult{Text: t.transcript.Reply().Text})))
+	}
 	if err == nil || errors.Is(err, acpclient.ErrYielded) || errors.Is(err, errPaused) {
 		t.addNote(describeUnfinished(p.Unfinished(ctx, t.transcript)))
 	}
@@ -397,9 +412,15 @@ func (t *turn) collect(ctx context.Context, w *workspace, dir *threadstore.Dir, 
 	}
 	result.Text = strings.TrimSpace(result.Text + checkout.DescribePushes(ctx, c, t.activity.Pushes()))
 	dir.Unpushed = checkout.HasUnpushedWork(ctx, c)
-	saveErr := c.SaveTo(ctx, dir)
-	if dir.Unpushed && saveErr == nil && !result.Yielded && !errors.Is(err, errPaused) {
+	if dir.Unpushed && !result.Yielded && !errors.Is(err, errPaused) {
 		t.addNote(notPushedNote)
+	}
+	if err == nil && !result.Yielded {
+		t.finished.Store(new(t.annotate(result)))
+	}
+	saveErr := c.SaveTo(ctx, dir)
+	if saveErr != nil { // the changes are gone, so nobody can have them pushed
+		t.notes = slices.DeleteFunc(t.notes, func(note string) bool { return note == notPushedNote })
 	}
 	result.Text = strings.TrimSpace(result.Text + c.DescribeDeletions())
 	if saveErr != nil && !c.HasEnded() { // a full directory explains other failures

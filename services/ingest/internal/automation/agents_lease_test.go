@@ -1,11 +1,14 @@
 package automation_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 )
 
@@ -70,4 +73,60 @@ func TestTurn_ReleaseQueuesItAgain(t *testing.T) {
 	turns := f.turns("hr")
 	require.Len(t, turns, 1)
 	require.Equal(t, 2, turns[0].Attempts)
+}
+
+func (r runningTurn) reportReply(text string) {
+	r.f.T.Helper()
+	progress := api.TurnProgress{Tools: []api.TurnStep{{Title: "Test"}}, Reply: text}
+	_, err := api.RenewTurn.Call(r.f.T.Context(), r.runner, api.TurnRenewal{Turn: r.ID, TurnProgress: progress})
+	require.NoError(r.f.T, err)
+}
+
+func (r runningTurn) stop() {
+	r.f.T.Helper()
+	_, err := api.StopTurn.Call(r.f.T.Context(), r.f.As("alice"), api.TurnRef{Turn: r.ID})
+	require.NoError(r.f.T, err)
+	r.requireEnded()
+}
+
+func TestStop_PostsAFinishedReply(t *testing.T) {
+	t.Parallel()
+	f, agent, turn := startTurn(t)
+	f.create("alice", api.AgentSettings{Name: "Reviewer"}, "hr")
+	reply := strings.Repeat("Fixed <this>.\n", 4000) + "@Reviewer please check."
+	turn.reportReply(reply)
+	require.Empty(t, f.turns("hr")[0].Reply)
+	turn.stop()
+	turn.finish(reply)
+	require.Len(t, f.said("hr", "Fixed"), 1)
+	f.requireSaid(agent, "hr", reply+"\n\nStopped.")
+	f.requireSaid(agent, "hr", "Stopped.")
+	require.Empty(t, f.turns("hr"), "a stopped turn hands nothing off")
+	output, err := api.GetTurnOutput.Call(t.Context(), f.As("alice"), api.TurnRef{Turn: turn.ID})
+	require.NoError(t, err)
+	require.Empty(t, output.Reply, "an edit must be able to remove the text")
+}
+
+func TestStop_WithholdsTheReplyOfATurnThatLostAChannel(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "hr", "private")
+	f.channel("alice", "hall", "public")
+	agent := f.create("alice", api.AgentSettings{Name: "Helper"}, "hr", "hall")
+	turn := f.ask("alice", agent, "hr")
+	turn.reportReply("a quote")
+	f.MustSend("alice", nostr.KindEditMetadata, "hall", nostrtest.Tag("private"))
+	turn.stop()
+	f.requireSaid(agent, "hr", "Stopped.")
+	require.Empty(t, f.said("hr", "a quote"))
+}
+
+func TestStop_WithholdsTheReplyOfAnEarlierAttempt(t *testing.T) {
+	t.Parallel()
+	f, agent, first := startTurn(t)
+	first.reportReply("a quote")
+	first.setCredential(`expires_at = now()`)
+	f.claim(agent).stop()
+	f.requireSaid(agent, "hr", "Stopped.")
+	require.Empty(t, f.said("hr", "a quote"))
 }

@@ -1627,7 +1627,7 @@ export interface paths {
         put?: never;
         /**
          * Extends a turn by TurnLease, and records its progress
-         * @description Caller: member. Maximum body: 64 KiB.
+         * @description Caller: member. Maximum body: 512 KiB.
          */
         post: operations["RenewTurn"];
         delete?: never;
@@ -5718,6 +5718,8 @@ export interface components {
             omitted?: number;
             /** @description text is the agent's latest narration. */
             text?: string;
+            /** @description reply is the finished reply, while the harness saves the turn's files. StopTurn posts it. A TurnStatus omits it. */
+            reply?: string;
         };
         /** @description TurnRenewal reports a turn's progress. */
         TurnRenewal: {
@@ -5727,6 +5729,8 @@ export interface components {
             omitted?: number;
             /** @description text is the agent's latest narration. */
             text?: string;
+            /** @description reply is the finished reply, while the harness saves the turn's files. StopTurn posts it. A TurnStatus omits it. */
+            reply?: string;
             /** @description tokens is the number of the model's tokens that the turn has used so far. */
             tokens: number;
             /** @description worked_seconds is the time for which all attempts have worked on the prompt, apart from waits. */
@@ -5781,6 +5785,8 @@ export interface components {
             omitted?: number;
             /** @description text is the agent's latest narration. */
             text?: string;
+            /** @description reply is the finished reply, while the harness saves the turn's files. StopTurn posts it. A TurnStatus omits it. */
+            reply?: string;
         };
         /** @description TurnStep is an entry of an agent's plan, or a tool call. */
         TurnStep: {

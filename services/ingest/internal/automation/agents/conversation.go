@@ -110,6 +110,7 @@ func (t *turn) begin(ctx context.Context, tx *txn.Tx, token api.Token) (*api.Tur
 	if err != nil {
 		return nil, fmt.Errorf("read conversation: %w", err)
 	}
+	t.Progress.Reply = "" // the earlier attempt may have read channels that this one lacks
 	start := sqlStartTurn(startTurnArgs{attempt: t.attempt(), Branch: t.branch(), Progress: encode(t.Progress)})
 	if err := tx.Run(ctx, "start turn", start); err != nil {
 		return nil, err

@@ -7,11 +7,14 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -82,8 +85,31 @@ func replyText(in api.TurnResult, missed []string) (text string, outcome notice)
 		outcome = corrected
 		notes += "\n\n" + noticeTexts[corrected]
 	}
-	text = strings.ToValidUTF8(in.Text[:min(len(in.Text), maxReplyBytes-len(notes))], "")
-	return strings.TrimLeft(text+notes, "\n"), outcome
+	return withNotes(in.Text, notes), outcome
+}
+
+// withNotes appends notes to text, which it truncates so that both fit in a reply.
+func withNotes(text, notes string) string {
+	text = strings.ToValidUTF8(text[:min(len(text), maxReplyBytes-len(notes))], "")
+	return strings.TrimLeft(text+notes, "\n")
+}
+
+// stopWithReply ends t with the reply that its harness has reported. The checks of any reply apply. As with any
+// stopped turn, the approvals expire and no other agent is prompted.
+func (s *Server) stopWithReply(ctx context.Context, c httpapi.Caller, t *turn) error {
+	reply := t.reply(withNotes(t.Progress.Reply, "\n\n"+noticeTexts[stopped]), nil, stopped)
+	_, err := s.commitInTurn(ctx, t, reply, func(tx *txn.Tx) error {
+		record := audit.NewRecord(tx.Community, c.PubKey, tx.Event, audit.TurnStopped, t.object()) // tx.Actor is the agent
+		tx.Effects.Audit = append(tx.Effects.Audit, commitlog.Attribute(record, origin.From(ctx)))
+		if err := s.end(ctx, tx, t, stateEnded, stopped); err != nil {
+			return err
+		}
+		return t.record(ctx, tx, reply.ID, stopped.state())
+	})
+	if err == nil {
+		s.showProgress(ctx, t, stopped.state())
+	}
+	return err
 }
 
 // conclude ends t in the transaction that stores its reply.

@@ -96,6 +96,7 @@ func (t *turn) setProgress(snapshot api.TurnProgress) {
 // saveProgress stores a snapshot of t. The caller must have checked that t has lost no channel.
 func (t *turn) saveProgress(ctx context.Context, r txn.Reader, snapshot api.TurnProgress) error {
 	t.setProgress(snapshot)
+	t.Progress.Reply = withNotes(snapshot.Reply, "")
 	if _, err := sqlStillSeen(r.Community, t.Agent).Exec(ctx, r.Conn); err != nil {
 		return err
 	}

@@ -51,7 +51,9 @@ func (t *turn) record(ctx context.Context, tx *txn.Tx, reply nostr.ID, state str
 	if !hasSteps(t.Progress) {
 		return nil
 	}
-	t.Progress.Text = "" // it can repeat the reply, whose text an edit must be able to remove
+	// These can repeat the reply, whose text an edit must be able to remove.
+	t.Progress.Text = ""
+	t.Progress.Reply = ""
 	tx.Emit(txn.Draft{
 		Kind: nostr.KindTurnRecord, Channel: t.H, Content: encode(t.status(state)),
 		Tags: nostr.Tags{{"h", t.H}, {"e", reply.String()}},

@@ -403,6 +403,10 @@ func (s *Server) stop(ctx context.Context, c httpapi.Caller, in api.TurnRef) (ap
 	if c.PubKey != t.Asker && c.PubKey != t.Owner {
 		return api.Empty{}, errNoTurn
 	}
+	if t.isRunning() && t.Progress.Reply != "" {
+		// No reply may keep a turn from stopping, not even a duplicate. If t has ended, interrupt does nothing.
+		_ = s.stopWithReply(ctx, c, t)
+	}
 	return api.Empty{}, s.interrupt(ctx, c, t, stopped)
 }
 
