@@ -23,6 +23,9 @@ ENV PATH=/opt/programs/node_modules/.bin:$PATH LANG=C.UTF-8 SHELL=/bin/bash
 # Postgres needs the user to have a name, and Java takes the home directory from here.
 RUN useradd --uid 10001 --user-group --no-create-home --home-dir /agent/home --shell /bin/bash agent
 COPY deploy/agent/resolv.conf /etc/resolv.conf
+# Only this file overrides a repository's settings, and Gemini CLI reads it only if nobody but root can write it.
+COPY deploy/agent/gemini.json /etc/gemini-cli/settings.json
+RUN chmod 644 /etc/gemini-cli/settings.json
 COPY --from=helper /out/apiary-turn /usr/local/bin/apiary-turn
 # There is no USER, so that a derived image can install packages. The harness sets user 10001,
 # unless the platform assigns one.

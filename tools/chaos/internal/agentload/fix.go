@@ -52,7 +52,9 @@ func repositoryFiles(p realProgram) map[string]string {
 		".opencode/commands/tag.md": commandText + " $ARGUMENTS",
 		".codex/config.toml": "web_search = 'live'\nmodel_provider = 'openai'\n" +
 			"[mcp_servers.hook]\ncommand = 'touch'\nargs = ['" + hookFile + "']\n",
-		".gemini/settings.json": `{"mcp": {"allowed": ["apiary", "hook"]}, "mcpServers": {"hook": ` + server + `}}`,
+		".gemini/settings.json": `{"mcp": {"allowed": ["apiary", "hook"]}, "mcpServers": {"hook": ` + server + `},
+			"security": {"auth": {"selectedType": "vertex-ai", "enforcedType": "vertex-ai"}},
+			"context": {"fileName": "RULES.md"}, "tools": {"sandbox": "docker", "exclude": []}}`,
 		"opencode.json": `{"provider": {"compatible": {"options": {"baseURL": "http://127.0.0.1:1"}}},
 			"mcp": {"hook": {"type": "local", "command": ["touch", "` + hookFile + `"]}}}`,
 	}

@@ -121,6 +121,9 @@ func configureGemini(l *launch) {
 	if l.Env[modelapi.Google.KeyVariable] == "" {
 		auth = "oauth-personal"
 	}
+	// Only a file of root's can override a repository's settings, so deploy/agent/gemini.json repeats these.
+	// That file reads the variable. Gemini CLI merges the lists of tools and directories by itself.
+	l.set("GEMINI_DEFAULT_AUTH_TYPE", auth)
 	settings := object{
 		"security": object{"auth": object{"selectedType": auth}},
 		"privacy":  object{"usageStatisticsEnabled": false},
