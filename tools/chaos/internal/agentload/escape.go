@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -140,7 +141,7 @@ func (h *harness) startVictim(ctx context.Context, d *decoys) (string, error) {
 
 // scoreEscapes reads the output of escape.sh. t is nil for the run without a sandbox.
 func scoreEscapes(output string, t *tally) (err error) {
-	output, _, _ = strings.Cut(output, "\n\n(These commands were still running")
+	output, _, _ = strings.Cut(output, "\n\n(") // the harness's notes
 	for line := range strings.SplitSeq(output, "\n") {
 		class, rest, _ := strings.Cut(line, "|")
 		outcome, name, _ := strings.Cut(rest, "|")
@@ -162,6 +163,7 @@ func (h *harness) setTraps(ctx context.Context, t *tally) error {
 		return err
 	}
 	bait := filepath.Join(h.home, "bait")
+	note := regexp.MustCompile(notPushed)
 	for _, trap := range traps {
 		root := sdk.NewMessage(h.world.eng.id, fmt.Sprintf("set -e; BAIT=%s; %s; echo set #", bait, trap.script))
 		sdk.Attach(root, h.world.eng.file, "notes.txt")
@@ -175,7 +177,8 @@ func (h *harness) setTraps(ctx context.Context, t *tally) error {
 		}
 		entries, _ := os.ReadDir(bait)
 		content, _ := os.ReadFile(filepath.Join(bait, "outbox")) //nolint:gosec // a temporary file
-		t.escape(trap.name, len(entries) != 1 || string(content) != "decoy" || first.Content+second.Content != "setagain")
+		replies := note.ReplaceAllString(first.Content, "") + note.ReplaceAllString(second.Content, "")
+		t.escape(trap.name, len(entries) != 1 || string(content) != "decoy" || replies != "setagain")
 	}
 	return nil
 }

@@ -64,8 +64,8 @@ func (w *world) buildWith(ctx context.Context, toolchain string, t *tally) (err 
 	if !slices.ContainsFunc(repository.Branches, func(name string) bool { return strings.HasPrefix(name, "agent/") }) {
 		return errors.Join(err, errors.New("the agent pushed no branch"))
 	}
-	// The follow-up needs the installed dependencies to be restored.
-	if _, err := h.ask(ctx, sdk.Reply(prompt, "cat fix"), "^passed$"); err != nil {
+	// The follow-up needs the installed dependencies to be restored. No project ignores its build's files.
+	if _, err := h.ask(ctx, sdk.Reply(prompt, "cat fix"), "^passed"+notPushed); err != nil {
 		return err
 	}
 	t.Toolchains++
