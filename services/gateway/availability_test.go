@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"log/slog"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -73,6 +74,26 @@ func TestGateway_WithdrawsOnlyWhileAnotherCanServe(t *testing.T) {
 		require.Equal(t, websocket.StatusServiceRestart, status)
 		ownBroken.Store(false)
 		require.False(t, own.Yields())
+	})
+}
+
+func TestGateway_ClosesAllConnectionsSoonAfterWithdrawing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nats := &gatewaytest.Bus{}
+		own, broken := newBreakableSet(nats)
+		other, _ := newBreakableSet(nats)
+		gw := gatewaytest.New(t, gatewaytest.WithReplicas(own))
+		for i := range 30 {
+			gw.Login(gatewaytest.OpenHost, "user"+strconv.Itoa(i))
+		}
+		broken.Store(true)
+		go own.Run(t.Context(), func() {})
+		go other.Run(t.Context(), func() {})
+		<-time.After(18 * time.Second)
+		require.InDelta(t, 15, own.Load().Connections, 10)
+		<-time.After(8 * time.Second)
+		require.Zero(t, own.Load().Connections)
 	})
 }
 

@@ -13,8 +13,9 @@ import (
 const (
 	// evacuationDelay gives the load balancer time to notice that a gateway has withdrawn, in seconds.
 	evacuationDelay = 10
-	// evacuationPercent is the part of a withdrawn gateway's connections that closes each second.
-	evacuationPercent = 10
+	// evacuationWindow is the time over which its connections then close, in seconds. Their clients are not served
+	// meanwhile, so it does not grow with their number.
+	evacuationWindow = 10
 )
 
 // load is what this gateway reports to the others. It is busy during an outage, because a client that is
@@ -52,7 +53,8 @@ func (s *Service) evacuate(ctx context.Context) {
 			s.server.SetKeepAlivesEnabled(false)
 		}
 		if members := s.conns.Members(); seconds > evacuationDelay && len(members) > 0 {
-			for _, m := range members[:1+len(members)*evacuationPercent/100] {
+			rounds := 1 + max(evacuationDelay+evacuationWindow-seconds, 0)
+			for _, m := range members[:max(len(members)/rounds, 1)] {
 				m.Restart(time.Time{})
 			}
 		}
