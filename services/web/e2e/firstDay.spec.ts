@@ -80,6 +80,31 @@ test("a guest arrives in the invite's channel, and is marked there", async ({ ow
   await expect(field(member, "People")).toBeFocused();
 });
 
+test("mentions, notices and the offer to add someone mark a guest", async ({ owner, newPage }) => {
+  const gina = await owner.addMember("Gina Park", "", "guest");
+  await owner.publish(Kind.CreateChannel, { h: "general", name: "general" });
+  const page = await openAs(await newPage(), owner);
+  await say(page, "Ask @Gina Park");
+  await expect(page.getByText("Gina Park (guest) is not in this channel and will not see")).toBeVisible();
+  await expect(button(message(page, "Ask"), "@Gina Park (guest)")).toBeVisible();
+  await button(page, "Add to channel").click();
+  await expect(page.getByRole("note")).toContainText("added Gina Park (guest)");
+  await owner.publish(Kind.Ban, { p: gina.pubkey });
+  await page.reload();
+  await expect(button(message(page, "Ask"), "@Gina Park (deactivated)")).toBeVisible();
+});
+
+test("a guest is told that a second invite adds no channel", async ({ owner, newPage }) => {
+  await owner.publish(Kind.CreateChannel, { h: "acme", name: "acme" });
+  const { url } = await owner.post<{ url: string }>("/api/invites", { role: "guest", channels: ["acme"] });
+  const page = await openAs(await newPage(), await owner.addMember("Gina Park", "", "guest"));
+  await page.goto(url);
+  await page.getByLabel("I accept these terms").check();
+  await button(page, "Accept invite").click();
+  await expect(page.getByText("Ask its sender to add you")).toBeVisible();
+  await expect(page.getByText("You are not in a channel yet")).toBeVisible();
+});
+
 test("a leaver is marked, and cannot be written to", async ({ owner, newPage }) => {
   const ben = await owner.addMember("Ben Ortiz");
   await owner.publish(Kind.OpenConversation, { p: ben.pubkey });
@@ -118,6 +143,12 @@ test("an emptied canvas is restored, and its tasks are ticked", async ({ owner, 
     .toMatchObject([{ content: "# Launch\n- [x] Sign\n- [x] Ship" }]);
   await expect(page.getByRole("checkbox", { name: "Sign" })).toBeFocused();
   await check(page, "canvas-tasks", "Edited by");
+
+  await button(page, "Edit canvas").click();
+  await field(page, "Canvas").clear();
+  await button(page, "Save").click();
+  await link(page, "Messages").click();
+  await expect(message(page, "I emptied the canvas")).toBeVisible();
 });
 
 test("a forum is sorted, and says how far back that looks", async ({ owner, newPage }) => {

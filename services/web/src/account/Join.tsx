@@ -2,11 +2,12 @@ import { Anchor, Button, Checkbox, Divider, ScrollArea, Text } from "@mantine/co
 import type { PropsWithChildren } from "react";
 import useSWRImmutable from "swr/immutable";
 import { Link } from "wouter";
+import { navigate } from "wouter/use-hash-location";
 import { codeOf } from "../relay/errors";
 import { api, relayUrl } from "../relay/http";
 import type { JoinPolicy } from "../relay/schema";
 import { useCommunityName, useIsUnnamed } from "../state/community";
-import { Form } from "../ui/actions";
+import { Form, showWarning } from "../ui/actions";
 import { describeError } from "../ui/format";
 import { Heading, Welcome } from "../ui/layout";
 import { Markdown } from "../ui/Markdown";
@@ -23,7 +24,11 @@ async function acceptPolicy(code: string, policy: JoinPolicy): Promise<string> {
 
 async function join(code: string, policy?: JoinPolicy) {
   const receipt = policy && (await acceptPolicy(code, policy));
-  await api("POST /api/invites/claim", { body: { code, policy_receipt: receipt } });
+  const { status, role } = await api("POST /api/invites/claim", { body: { code, policy_receipt: receipt } });
+  if (status === "already_member" && role === "guest") {
+    showWarning("You are already a guest here, so the invite changed nothing. Ask its sender to add you.");
+    return navigate("/");
+  }
   location.replace(relayUrl()); // also discards any connection that was made as a non-member
 }
 

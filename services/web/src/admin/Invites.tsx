@@ -95,7 +95,7 @@ function RoleFields() {
         <MultiSelect
           name="channels"
           label="Channels"
-          description="Anyone with the link joins these, and reads their history. Choose from the channels in which you are an owner or admin."
+          description="A newcomer with the link joins these, and reads their history. Add an earlier guest in the channel itself. You must be its owner or admin."
           placeholder="Search by name"
           data={managed.map(({ id, name }) => ({ value: id, label: `#${name}` }))}
           maxValues={maxChannels}

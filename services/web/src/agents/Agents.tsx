@@ -10,7 +10,7 @@ import type { Agent, AgentHost } from "../relay/schema";
 import { me } from "../relay/session";
 import { describeStatus } from "../state/agents";
 import { changeChannel, channelPath, useChannel } from "../state/channels";
-import { isManager, useIsGuest, useMyRole, useProfiles } from "../state/people";
+import { isManager, markedName, useIsGuest, useMyRole, useProfiles } from "../state/people";
 import { ActionButton, IconButton, showError } from "../ui/actions";
 import { formatNumber, plural } from "../ui/format";
 import { Page } from "../ui/layout";
@@ -190,7 +190,7 @@ function AgentCard({ agent, manages, token, onToken }: AgentCardProps) {
 
 function Prompters({ agent }: { agent: Agent }) {
   const people = useProfiles([...new Set([agent.owner, ...(agent.prompters ?? [])])]);
-  return people.map(({ name }) => name).join(", ");
+  return people.map(markedName).join(", ");
 }
 
 function ChannelPill({ agent, id, removable }: { agent: Agent; id: string; removable: boolean }) {

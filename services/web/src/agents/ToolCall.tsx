@@ -5,7 +5,7 @@ import useSWRImmutable from "swr/immutable";
 import { useChannelLabel } from "../chat/ChannelLabel";
 import { parseObject } from "../relay/events";
 import { query } from "../relay/http";
-import { useProfiles } from "../state/people";
+import { markedName, useProfiles } from "../state/people";
 import { humanize, showInvisible } from "../ui/format";
 import { Name, PersonBadge } from "../ui/people";
 
@@ -33,7 +33,8 @@ export function ToolCall(request: AgentRequest) {
     <>
       <div>
         <Text component="div">
-          <Name pubkey={agent} /> <PersonBadge pubkey={agent} /> asks for approval: <b>{toolName(request)}</b>
+          <Name pubkey={agent} bare /> <PersonBadge pubkey={agent} /> asks for approval:{" "}
+          <b>{toolName(request)}</b>
         </Text>
         <Cause {...request} />
       </div>
@@ -78,7 +79,7 @@ interface Write {
 function HeldWrite({ json }: { json: string }) {
   const { channel = "", to = [], readers, text = "", tags } = parseObject<Write>(json);
   const place = useChannelLabel(to.length > 0 ? "" : channel);
-  const people = useProfiles(to).map(({ name }) => name);
+  const people = useProfiles(to).map(markedName);
   // Tags can carry text and files too, so only those that repeat the destination are left out.
   const isDestination = ([name, value = "", ...rest]: string[]) =>
     rest.length === 0 && ((name === "h" && value === channel) || (name === "p" && to.includes(value)));

@@ -15,6 +15,7 @@ import { nonceTag, query } from "../relay/http";
 import { sign } from "../relay/session";
 import { submit, subscribe } from "../relay/socket";
 import { type Channel, channelPath, ensureJoined, useChannel, useChannelLoading } from "../state/channels";
+import { sendMessage } from "../state/outbox";
 import { ActionButton, openDialog, showError, showWarning } from "../ui/actions";
 import { formatDateTime } from "../ui/format";
 import { Page } from "../ui/layout";
@@ -58,6 +59,12 @@ export default function Canvas({ id }: { id: string }) {
   );
 }
 
+function announceEmptying({ id, layout }: Channel) {
+  const kind = layout === "forum" ? Kind.ForumPost : Kind.Chat;
+  const text = "I emptied the canvas. Its earlier text is under **Versions** there.";
+  sendMessage({ channel: id, kind, text, tags: [], files: [], draftId: `canvas:${id}` }, { tags: [] });
+}
+
 function Document({ channel }: { channel: Channel }) {
   const input = useRef<HTMLTextAreaElement>(null);
   const { canvas, setCanvas, reload } = useCanvas(channel.id);
@@ -67,6 +74,7 @@ function Document({ channel }: { channel: Channel }) {
   const [picked, setPicked] = useState<Event>();
   const version = canvas?.id ?? "none";
   const outdated = draft.base !== version;
+  const empties = Boolean(canvas?.content.trim()) && !draft.text.trim();
   const close = () => update(() => emptyDraft);
 
   const store = async (text: string) => {
@@ -94,6 +102,7 @@ function Document({ channel }: { channel: Channel }) {
     const saved = await store(draft.text);
     // The user may have typed more in the meantime.
     update(({ text }) => (text === saved.content ? emptyDraft : { base: saved.id }));
+    if (empties) announceEmptying(channel);
   };
   const explain = (error: unknown) => {
     if (codeOf(error) !== "stale_version") return showError(error);
@@ -157,7 +166,7 @@ function Document({ channel }: { channel: Channel }) {
             <Button size="xs" variant="default" onClick={back}>
               Show current
             </Button>
-            {!channel.archived && (
+            {!channel.archived && picked.content.trim() && (
               <ActionButton variant="filled" action={() => storeWithoutDraft(picked.content).then(back)}>
                 Restore
               </ActionButton>
@@ -176,6 +185,11 @@ function Document({ channel }: { channel: Channel }) {
         <div className="canvas">
           {editor && <Audience channel={channel} />}
           {editor}
+          {editor && empties && (
+            <Text data-tone="warn">
+              Saving empties the canvas, and posts a message from you that says so.
+            </Text>
+          )}
           {editor && canvas && outdated && !busy && (
             <Text role="alert" data-tone="warn">
               <Name pubkey={canvas.pubkey} /> saved the version below while you were editing.
@@ -214,7 +228,7 @@ function Version({ canvas, save, onVersions }: VersionProps) {
     <>
       <Group gap="xs" justify="space-between" wrap="nowrap">
         <Text size="xs" c="dimmed">
-          {text.trim() ? "Edited" : "Emptied"} by <Name pubkey={authorOf(canvas)} />{" "}
+          {text.trim() ? "Edited" : "Emptied"} by <Name pubkey={authorOf(canvas)} bare />{" "}
           <PersonBadge pubkey={authorOf(canvas)} /> on {formatDateTime(canvas.created_at)}
         </Text>
         <Button size="xs" variant="default" flex="none" onClick={onVersions}>

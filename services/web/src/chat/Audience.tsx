@@ -21,7 +21,7 @@ export function Audience({ channel, children }: PropsWithChildren<{ channel: Cha
         <Text c="dimmed" ta="center" p={isAlone ? "lg" : 4}>
           <Series>
             {left.map(({ pubkey }) => (
-              <Name key={pubkey} pubkey={pubkey} />
+              <Name key={pubkey} pubkey={pubkey} bare />
             ))}
           </Series>{" "}
           {left.length === 1 ? "is" : "are"} deactivated, and cannot read messages.

@@ -8,7 +8,7 @@ import { isOnline, publish } from "../relay/socket";
 import { type Channel, channelPath, ensureJoined } from "../state/channels";
 import { typingTimeoutMs, useFeed } from "../state/messages";
 import { sendMessage } from "../state/outbox";
-import { useProfiles } from "../state/people";
+import { markedName, useProfiles } from "../state/people";
 import { showError } from "../ui/actions";
 import { useChannelLabel } from "./ChannelLabel";
 import { commandIn } from "./completion";
@@ -171,7 +171,7 @@ export function Composer({ channel, thread }: ComposerProps) {
 
 function Typing({ channel, thread }: ComposerProps) {
   const events = useFeed(channel.id, ({ typing }) => typing.filter((event) => threadRoot(event) === thread));
-  const names = useProfiles(events.map(({ pubkey }) => pubkey)).map(({ name }) => name);
+  const names = useProfiles(events.map(({ pubkey }) => pubkey)).map(markedName);
   return (
     <Text size="xs" c="dimmed" h={24} lh="24px" px="xl" flex="none" truncate>
       {names.length > 0 && `${names.join(", ")} ${names.length === 1 ? "is" : "are"} typing…`}

@@ -173,7 +173,7 @@ function MessageHeader({ event, pinned }: { event: Event; pinned: boolean }) {
         <bdi className="author">{webhook}</bdi>
       ) : (
         <UnstyledButton className="author" onClick={() => openProfile(speaker)}>
-          <Name pubkey={speaker} />
+          <Name pubkey={speaker} bare />
         </UnstyledButton>
       )}
       {webhook ? <Status>Bot</Status> : <StatusMark pubkey={speaker} />}

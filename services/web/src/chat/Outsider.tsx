@@ -3,7 +3,7 @@ import { Kind } from "../relay/events";
 import { useOwner } from "../state/agents";
 import { type Channel, changeChannel } from "../state/channels";
 import { refreshLists } from "../state/lists";
-import { useProfile } from "../state/people";
+import { markedName, useProfile } from "../state/people";
 import { ActionButton, showSuccess } from "../ui/actions";
 import { useMayAddPeople } from "./ChannelMembers";
 
@@ -17,13 +17,14 @@ interface OutsiderProps {
 
 /** Tells the author that a mention names someone who is not in the channel, and offers to add them. */
 export function Outsider({ channel, pubkey, sent, onAdded }: OutsiderProps) {
-  const { name } = useProfile(pubkey);
+  const profile = useProfile(pubkey);
+  const name = markedName(profile);
   const isAgent = useOwner(pubkey) !== undefined;
   const mayAdd = useMayAddPeople(channel);
   const place = channel.type === "direct" ? "conversation" : "channel";
   const effect = isAgent
     ? "will not answer"
-    : channel.type === "open"
+    : channel.type === "open" && !profile.shown?.standing
       ? "may miss this"
       : "will not see this";
   const add = async () => {

@@ -4,7 +4,7 @@ import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { type CustomEmoji, emojiIn, emojiTag, loadEmojiTags } from "../state/customEmoji";
 import { groupBy } from "../state/groupBy";
-import { useProfiles } from "../state/people";
+import { markedName, useProfiles } from "../state/people";
 import { showError } from "../ui/actions";
 import { EmojiImage } from "../ui/emoji";
 
@@ -64,7 +64,7 @@ interface ChipProps {
 }
 
 function Chip({ emoji, custom, pubkeys, onClick }: ChipProps) {
-  const names = useProfiles(pubkeys).map(({ name }) => name);
+  const names = useProfiles(pubkeys).map(markedName);
   return (
     <button
       type="button"

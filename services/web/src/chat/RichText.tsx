@@ -4,7 +4,7 @@ import { type Event, isHex32, tagsNamed, tagValue, tagValues } from "../relay/ev
 import { useChannels } from "../state/channels";
 import { type CustomEmoji, codesIn, emojiIn } from "../state/customEmoji";
 import { mentionedGroups } from "../state/groups";
-import { useProfiles } from "../state/people";
+import { type Profile, useProfiles } from "../state/people";
 import { Markdown } from "../ui/Markdown";
 import { longestFirst, type Reference, type Syntax } from "../ui/markup";
 import type { Target } from "./completion";
@@ -47,6 +47,8 @@ function keyOf(link: string): string {
 export const taggedPeople = (event: Event) =>
   [...tagValues(event, "p"), ...tagValues(event, "mention")].filter(isHex32);
 
+const referenceTo = ({ pubkey, shown }: Profile) => ({ person: pubkey, standing: shown?.standing });
+
 /** Returns the mentions, channel links and custom emoji that are tagged in a message or in its latest edit. */
 export function useTagged(message: Event, edit?: Event): Reference[] {
   const events = edit ? [edit, message] : [message];
@@ -59,7 +61,7 @@ export function useTagged(message: Event, edit?: Event): Reference[] {
     ...emojiReferences((edit ?? message).content, events.flatMap(emojiIn)),
     ...events.flatMap(mentionedGroups).map((handle) => ({ source: `@${handle}`, handle })),
     ...people.flatMap((profile) =>
-      [qualifiedMention(profile), `@${profile.name}`].map((source) => ({ source, person: profile.pubkey })),
+      [qualifiedMention(profile), `@${profile.name}`].map((source) => ({ source, ...referenceTo(profile) })),
     ),
     ...events
       .flatMap((event) => tagsNamed(event, "channel"))
@@ -87,10 +89,10 @@ export function RichText({ text, references = [], syntax, fold, onRender }: Rich
   const emoji = useEmoji(codes.length > 0).data;
   const channels = useChannels().data ?? [];
   const implied: Reference[] = [
-    ...linked.map(({ name, pubkey }, i) => ({
+    ...linked.map((profile, i) => ({
       source: links[i] as string,
-      label: `@${name}`,
-      person: pubkey,
+      label: `@${profile.name}`,
+      ...referenceTo(profile),
     })),
     ...codes
       .map((source) => ({ source, label: emojiNamed(emoji, source.slice(1, -1)), plain: true }))

@@ -4,10 +4,10 @@ import { Headphones, Mic, MicOff, PhoneOff } from "lucide-react";
 import { useEffect, useRef } from "react";
 import { Link } from "wouter";
 import { type Channel, channelPath, useChannel, useChannelName } from "../state/channels";
-import { useMyRole, useProfiles } from "../state/people";
+import { markedName, useMyRole, useProfiles } from "../state/people";
 import { IconButton } from "../ui/actions";
 import { Boundary } from "../ui/Boundary";
-import { Avatar, Name, StandingBadge } from "../ui/people";
+import { Avatar, Name } from "../ui/people";
 import { join, leave, setMuted, showControls, useCall } from "./call";
 import { useHuddle } from "./lifecycle";
 import { Ring } from "./Ring";
@@ -16,7 +16,7 @@ export function HuddleButton({ channel }: { channel: Channel }) {
   const { loaded, huddle } = useHuddle(channel.id);
   const inHuddle = useCall((call) => call.channel === channel.id);
   const isGuest = useMyRole() === "guest";
-  const names = useProfiles(huddle?.participants ?? []).map(({ name }) => name);
+  const names = useProfiles(huddle?.participants ?? []).map(markedName);
   const latest = useRef(huddle);
   useEffect(() => {
     latest.current = huddle;
@@ -99,7 +99,6 @@ function Room({ channel }: { channel: string }) {
             <li key={pubkey} data-speaking={Boolean(speaking[pubkey])}>
               <Avatar pubkey={pubkey} size={22} />
               <Name pubkey={pubkey} />
-              <StandingBadge pubkey={pubkey} />
             </li>
           ))}
         </ul>

@@ -13,7 +13,7 @@ import { channelPath } from "../state/channels";
 import { onChannelEvent } from "../state/messages";
 import { isSilent, preferences } from "../state/notifications";
 import { huddleOf } from "../state/timeline";
-import { Avatar, Name, StandingBadge } from "../ui/people";
+import { Avatar, Name } from "../ui/people";
 import { join, useCall } from "./call";
 
 /** How long a call rings. An older one, as after a reconnect, does not start ringing. */
@@ -72,7 +72,7 @@ export function Ring() {
     <section className="huddle" aria-label="Incoming call">
       <Avatar pubkey={call.pubkey} size={28} />
       <p className="huddle-caller" role="alert">
-        <Name pubkey={call.pubkey} /> <StandingBadge pubkey={call.pubkey} /> is calling
+        <Name pubkey={call.pubkey} /> is calling
       </p>
       <Button size="xs" leftSection={<Phone />} onClick={answer}>
         Answer

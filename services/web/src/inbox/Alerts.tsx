@@ -15,7 +15,7 @@ import { joinedChannels } from "../state/channels";
 import { contextPath } from "../state/links";
 import { levelOf } from "../state/mute";
 import { hasKeyword, isSilent, preferences, useAccount } from "../state/notifications";
-import { useProfile } from "../state/people";
+import { markedName, useProfile } from "../state/people";
 import type { Arrival } from "../state/readState";
 import { useDueCount } from "../state/saved";
 import { total, unreadIn } from "../state/unread";
@@ -84,7 +84,8 @@ export function notifyDevice({ title, body, tag, path }: DeviceAlert) {
 
 /** It is a component so that the names load during the grace period. */
 function Alert({ event, arrival }: Pending) {
-  const { name } = useProfile(authorOf(event));
+  const profile = useProfile(authorOf(event));
+  const name = markedName(profile);
   const person = assistantName(event) ? `${name} (assistant)` : name;
   const author = webhookName(event) ? `${webhookName(event)} (bot)` : person;
   const place = useChannelLabel(arrival.channel);
@@ -93,7 +94,7 @@ function Alert({ event, arrival }: Pending) {
     const unread = unreadIn(arrival);
     if (!isWanted(event, arrival)) return;
     if (!unread || (arrival.mention && !unread.mentionIds.includes(arrival.id))) return;
-    const title = place === author ? author : `${author} in ${place}`;
+    const title = place === profile.name ? author : `${author} in ${place}`;
     const count = attentionIn(unread);
     notifyDevice({
       title: count > 1 ? `${title} (${formatCount(count)} new)` : title,

@@ -11,7 +11,7 @@ import { systemClock } from "../relay/timers";
 import { flagsFilter, receiveFlags } from "./channelFlags";
 import { backingChannelTtl, type Channel, ChannelState, maxNotices, maxPageSize } from "./channelState";
 import { refreshLists, type Source, useList, useReader } from "./lists";
-import { byName, isManager, useMyRole, useProfiles } from "./people";
+import { byName, isManager, markedName, useMyRole, useProfiles } from "./people";
 import { restoreChannelIds, saveChannelIds } from "./savedChannels";
 
 export { backingChannelTtl, type Channel };
@@ -131,10 +131,11 @@ export function useChannelRole(channel?: Channel): string | undefined {
 /** Reports whether the user may change the channel and its members, and delete others' messages. */
 export const useManages = (channel?: Channel) => isManager(useChannelRole(channel));
 
-/** Returns a channel's name, or the names of the other users in a conversation. */
+/** Returns a channel's name, or those of the other users in a conversation. A single one needs a badge. */
 export function useChannelName(channel?: Channel): string {
   const peers = useProfiles(channel?.peers ?? []);
-  return peers.map((peer) => peer.name).join(", ") || (channel?.name ?? "hidden channel");
+  if (peers.length > 1) return peers.map(markedName).join(", ");
+  return peers[0]?.name ?? channel?.name ?? "hidden channel";
 }
 
 export const channelPath = (id: string, thread?: string) => `/channels/${id}${thread ? `/${thread}` : ""}`;

@@ -64,6 +64,10 @@ export function useProfiles(pubkeys: string[]): Profile[] {
 
 export const useProfile = (pubkey: string) => useProfiles([pubkey])[0] as Profile;
 
+/** Returns a name with the person's standing, such as "Gina Park (guest)", for places without a badge. */
+export const markedName = ({ name, shown }: Profile) =>
+  shown?.standing ? `${name} (${shown.standing})` : name;
+
 const standingRefreshMs = 60_000;
 
 /** Keeps the standing of a few people current on screen. A guest gets no event when it changes. */

@@ -131,10 +131,11 @@ function render({ html, found }: Markup, onPerson: (pubkey: string) => void, slo
     if (link.host && link.textContent !== href) link.dataset.host = link.host;
   }
   for (const mark of fragment.querySelectorAll("mark")) {
-    const { person, channel, image } = found[Number(mark.dataset.ref)] ?? {};
+    const { person, standing, channel, image } = found[Number(mark.dataset.ref)] ?? {};
     const className = "reference";
     Object.assign(mark, { dir: "auto", translate: false });
     mark.classList.toggle("other", Boolean(channel || (person && person !== me())));
+    if (standing) mark.dataset.standing = standing;
     if (person) wrap(mark, create("button", { type: "button", className, onclick: () => onPerson(person) }));
     if (channel) wrap(mark, create("a", { className, href: `#${channelPath(channel)}` }));
     if (!image) continue;

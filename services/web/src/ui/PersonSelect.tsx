@@ -3,7 +3,7 @@ import { useState } from "react";
 import type { User } from "../relay/schema";
 import type { Source } from "../state/lists";
 import { tellApart } from "../state/namesakes";
-import { everybody, type Profile, useProfiles, useUsers } from "../state/people";
+import { everybody, markedName, type Profile, useProfiles, useUsers } from "../state/people";
 import { matchNames } from "./match";
 
 const maxOptions = 20;
@@ -13,10 +13,7 @@ export function usePersonOptions(source: Source<User>, search: string, picked: s
   const found = useUsers(source, search).data ?? [];
   const others = useProfiles(picked.filter((key) => !found.some(({ pubkey }) => pubkey === key)));
   const people = tellApart([...found, ...others]);
-  const option = ({ pubkey, name, shown }: Profile) => ({
-    value: pubkey,
-    label: shown?.standing ? `${name} (${shown.standing})` : name,
-  });
+  const option = (profile: Profile) => ({ value: profile.pubkey, label: markedName(profile) });
   const matches = matchNames(people, search)
     .filter(({ pubkey }) => !exclude.includes(pubkey) && !picked.includes(pubkey))
     .slice(0, maxOptions);

@@ -4,7 +4,7 @@ import { useImage } from "../relay/blobs";
 import { assistantName, authorOf, type Event, tagValue, webhookName } from "../relay/events";
 import { me } from "../relay/session";
 import { useAgentStatus, useOwner } from "../state/agents";
-import { everybody, usePeople, useProfile } from "../state/people";
+import { everybody, markedName, usePeople, useProfile } from "../state/people";
 import { usePresence } from "../state/presence";
 import { StatusMark } from "./emoji";
 import { humanize } from "./format";
@@ -48,7 +48,11 @@ function PresenceDot({ pubkey }: { pubkey: string }) {
   return (isPresent || status !== "offline") && <span className="presence" role="img" aria-label="Online" />;
 }
 
-export const Name = ({ pubkey }: { pubkey: string }) => <bdi translate="no">{useProfile(pubkey).name}</bdi>;
+/** A name with the person's standing. bare omits the standing, for a name that has a badge beside it. */
+export function Name({ pubkey, bare }: { pubkey: string; bare?: boolean }) {
+  const profile = useProfile(pubkey);
+  return <bdi translate="no">{bare ? profile.name : markedName(profile)}</bdi>;
+}
 
 /** Marks a guest, and a user who has lost access. */
 export function StandingBadge({ pubkey }: { pubkey: string }) {
@@ -98,7 +102,7 @@ export function Person({ pubkey, name }: { pubkey: string; name?: string }) {
     <Group className="person" gap="xs" wrap="nowrap" miw={0}>
       <Avatar pubkey={pubkey} size={24} presence />
       <Text fw={550} truncate>
-        {name ? <bdi>{name}</bdi> : <Name pubkey={pubkey} />}
+        {name ? <bdi>{name}</bdi> : <Name pubkey={pubkey} bare />}
       </Text>
       <StatusMark pubkey={pubkey} />
       <PersonBadge pubkey={pubkey} />

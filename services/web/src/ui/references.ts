@@ -10,6 +10,8 @@ export interface Reference {
   label?: string;
   /** The public key of the user that it mentions. */
   person?: string;
+  /** The standing of that user, such as "guest". */
+  standing?: string;
   /** The ID of the channel that it links to. */
   channel?: string;
   /** The hash of the custom emoji's image to show instead. */
