@@ -35,6 +35,10 @@ spec:
   replicas: {{ $s.replicas }}
   {{- end }}
   revisionHistoryLimit: 5
+  {{- if eq $component.protocol "grpc" }}
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
+  {{- end }}
   strategy:
     {{- if $s.recreate }}
     type: Recreate

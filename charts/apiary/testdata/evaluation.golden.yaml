@@ -1500,6 +1500,8 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -1613,6 +1615,8 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -1837,6 +1841,8 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -1955,6 +1961,8 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: Recreate
   selector:
@@ -2074,6 +2082,8 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -2187,6 +2197,8 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}

@@ -563,6 +563,8 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -676,6 +678,8 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -898,6 +902,8 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -1012,6 +1018,8 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: Recreate
   selector:
@@ -1131,6 +1139,8 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -1244,6 +1254,8 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}

@@ -1641,6 +1641,8 @@ metadata:
     owner: platform
 spec:
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -1792,6 +1794,8 @@ metadata:
 spec:
   replicas: 6
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -2078,6 +2082,8 @@ metadata:
     owner: platform
 spec:
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -2231,6 +2237,8 @@ metadata:
     owner: platform
 spec:
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -2387,6 +2395,8 @@ metadata:
     owner: platform
 spec:
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
@@ -2548,6 +2558,8 @@ metadata:
     owner: platform
 spec:
   revisionHistoryLimit: 5
+  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
+  minReadySeconds: 15
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}

@@ -14,6 +14,10 @@ tests:
     documentSelector: {path: kind, value: Deployment, matchMany: true}
     asserts:
       - equal: {path: spec.replicas, value: 2}
+  - it: keeps an old pod of an internal service until DNS caches have expired
+    documentSelector: {path: "spec.template.spec.containers[0].name", value: search}
+    asserts:
+      - equal: {path: spec.minReadySeconds, value: 15}
   - it: allows one pod to be disrupted
     documentSelector: {path: kind, value: PodDisruptionBudget, matchMany: true}
     asserts:
