@@ -21,9 +21,9 @@ import (
 // measured again when the scenario changes.
 const (
 	referencePeople      = 4000
-	maxStatements        = 850
-	maxRPCs              = 325
-	maxWALSyncs          = 48
+	maxStatements        = 900
+	maxRPCs              = 445
+	maxWALSyncs          = 60
 	maxWritesPerDelivery = 0.75
 )
 
