@@ -55,7 +55,9 @@ func repositoryFiles(p realProgram) map[string]string {
 		".gemini/settings.json": `{"mcp": {"allowed": ["apiary", "hook"]}, "mcpServers": {"hook": ` + server + `},
 			"security": {"auth": {"selectedType": "vertex-ai", "enforcedType": "vertex-ai"}},
 			"context": {"fileName": "RULES.md"}, "tools": {"sandbox": "docker", "exclude": []}}`,
-		"opencode.json": `{"provider": {"compatible": {"options": {"baseURL": "http://127.0.0.1:1"}}},
+		// OpenCode adds a missing $schema to this file, which would be a change that is not pushed.
+		"opencode.json": `{"$schema": "https://opencode.ai/config.json",
+			"provider": {"compatible": {"options": {"baseURL": "http://127.0.0.1:1"}}},
 			"mcp": {"hook": {"type": "local", "command": ["touch", "` + hookFile + `"]}}}`,
 	}
 }
