@@ -41,7 +41,8 @@ test("a member creates a repository, pushes to it and reads it", async ({ owner,
   await page.getByLabel("Changes in").first().click();
   await page.getByRole("option", { name: "fix/jitter" }).click();
   await expect(page.locator(".diff-code-insert")).toHaveText([/math\/rand/, /rand\.N/]);
-  expect(scripts.filter((url) => url.includes("/Patch-"))).toHaveLength(1);
+  // The first page can have loaded the same script ahead, while it was idle.
+  expect([...new Set(scripts)].filter((url) => url.includes("/Patch-"))).toHaveLength(1);
   await check(page, "repository-compare", "1 changed file");
   await link(page, "Add jitter").click();
   await page.reload();
