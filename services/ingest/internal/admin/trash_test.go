@@ -129,8 +129,8 @@ func TestTrash_ErasesEarly(t *testing.T) {
 
 func TestTrash_ListsMoreThanAPage(t *testing.T) {
 	f := newDen(t)
-	f.Exec(`INSERT INTO ingest.channels (community_id, h, created_by, visibility, archived_at, deleted_at)
-SELECT $1, n, sha256(''), 'private', now(), now() FROM generate_series(1, 1200) AS n`)
+	f.Exec(`INSERT INTO ingest.channels (community_id, h, created_by, deleted_by, visibility, archived_at, deleted_at)
+SELECT $1, n, sha256(''), sha256(''), 'private', now(), now() FROM generate_series(1, 1200) AS n`)
 	require.Len(t, f.items(), 1200)
 }
 
