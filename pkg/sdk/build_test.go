@@ -14,7 +14,8 @@ func TestReply_TagsRootAndParent(t *testing.T) {
 	first := Reply(root, "first")
 	first.ID, first.PubKey = nostr.ID{2}, nostr.PubKey{8}
 	bare := &nostr.Event{
-		ID: nostr.ID{4}, Kind: nostr.KindForumComment, Tags: nostr.Tags{{"h", "den"}, {"e", "x", "", "reply"}},
+		ID: nostr.ID{4}, PubKey: nostr.PubKey{9}, Kind: nostr.KindForumComment,
+		Tags: nostr.Tags{{"h", "den"}, {"e", "x", "", "reply"}},
 	}
 	one, two, four := root.ID.String(), first.ID.String(), bare.ID.String()
 	for _, c := range []struct {
