@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -132,35 +133,37 @@ func signatureHex(t *testing.T, raw []byte) string {
 }
 
 func TestPool_BoundsQueueAndDrainsOnStop(t *testing.T) {
-	cfg := config(3)
-	var observed atomic.Int64
-	cfg.Observe = func(context.Context, time.Duration) { observed.Add(1) }
-	p := verify.New(cfg)
+	synctest.Test(t, func(t *testing.T) {
+		cfg := config(3)
+		var observed atomic.Int64
+		cfg.Observe = func(context.Context, time.Duration) { observed.Add(1) }
+		p := verify.New(cfg)
 
-	// Without workers, Submit blocks once the queue is full.
-	raw := nostrtest.Raw(nostrtest.Event(t, "alice"))
-	var jobs []*verify.Job
-	for {
-		j := &verify.Job{Submission: submission(raw)}
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-		err := p.Submit(ctx, j)
-		cancel()
-		if err != nil {
-			require.ErrorIs(t, err, context.DeadlineExceeded)
-			break
+		// Without workers, Submit blocks once the queue is full.
+		raw := nostrtest.Raw(nostrtest.Event(t, "alice"))
+		var jobs []*verify.Job
+		for {
+			j := &verify.Job{Submission: submission(raw)}
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+			err := p.Submit(ctx, j)
+			cancel()
+			if err != nil {
+				require.ErrorIs(t, err, context.DeadlineExceeded)
+				break
+			}
+			jobs = append(jobs, j)
 		}
-		jobs = append(jobs, j)
-	}
-	require.Len(t, jobs, 3*256)
+		require.Len(t, jobs, 3*256)
 
-	// Run finishes the queued jobs even if its context is already canceled.
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	require.NoError(t, p.Run(ctx, func() {}))
-	for _, j := range jobs {
-		require.True(t, j.Verdict.Accepted())
-	}
-	require.EqualValues(t, len(jobs), observed.Load())
+		// Run finishes the queued jobs even if its context is already canceled.
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		require.NoError(t, p.Run(ctx, func() {}))
+		for _, j := range jobs {
+			require.True(t, j.Verdict.Accepted())
+		}
+		require.EqualValues(t, len(jobs), observed.Load())
+	})
 }
 
 func TestPool_LargeEventsDoNotBlockSmallEvents(t *testing.T) {
