@@ -74,7 +74,7 @@ func testSettings(t terminal, host string) {
 	require.Regexp(t, `connections +default\n(?s:.*)media-size +1.0 GiB\n`, t.run("quota "+host+" connections=default"))
 	t.prints("retention "+host+" 90d --dry-run", "would delete 0 events")
 	t.prints("retention "+host, "community  forever\n")
-	t.prints("retention "+host+" 7d", "starts after 7 days") // below the owner's minimum
+	t.prints("retention "+host+" 7d", "forever (7d pending)") // below the owner's minimum
 	t.prints("set "+host, "older than 7 days starts on")
 
 	t.json = true
