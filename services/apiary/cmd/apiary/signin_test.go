@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -181,7 +180,7 @@ func TestLogin_SurvivesRotationAndRestoreWithoutLeakingSecrets(t *testing.T) {
 	require.Contains(t, target.run("logout --key laptop.key"), "true")
 }
 
-// The steps are those of "Beside the original" in services/docs/how-to/backup.md.
+// The steps are those of "Recover a channel" in services/docs/how-to/backup.md.
 func TestRestore_BringsBackAPrivateChannelWithCompanySignIn(t *testing.T) {
 	provider := oidctest.New(t)
 	provider.SetAccount("ada", oidctest.Claims{})
@@ -200,12 +199,10 @@ func TestRestore_BringsBackAPrivateChannelWithCompanySignIn(t *testing.T) {
 
 	s.run("restore relay.age --identity %s --community localhost --as copy.internal --beside",
 		s.write("backup.key", identity.String()))
-	key := s.field("source_key", s.run("export copy.internal all.jsonl"))
-	lines := slices.DeleteFunc(strings.Split(s.read("all.jsonl"), "\n"),
-		func(line string) bool { return !strings.Contains(line, `"den"`) })
-	s.write("channel.jsonl", strings.Join(lines, "\n"))
+	key := s.field("source_key", s.run("export copy.internal channel.jsonl --channel den"))
 	const load = "import localhost channel.jsonl --source-key %s"
-	require.NotContains(t, s.run(load, key), `"rejected":0`, "the channel is still in the trash")
+	_, err = s.try(load, key)
+	require.ErrorContains(t, err, "exit status 6", "the channel is still in the trash")
 
 	s.run("community trash erase localhost channel den")
 	s.await(`"rejected":0`, load, key)
