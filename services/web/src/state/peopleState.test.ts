@@ -119,3 +119,14 @@ test("a person's standing follows their role and their removal, even if they hav
   state.receiveLive(fakeEvent("removal", { kind: Kind.RelayMemberRemoved, tags: [["p", tom]] }));
   assert.equal(await answer({ ...named("Tom"), standing: "deactivated" }), "deactivated");
 });
+
+test("a guest is marked although the first request for names has failed", async () => {
+  const { clock, queries, names, state, nameOf } = setUp();
+  state.lookUp(tom);
+  await clock.advance(100);
+  await queries.take().answer([profile("Tom", 1)]);
+  await names.take().fail();
+  assert.equal(nameOf(tom), "Tom");
+  await names.take().answer([{ ...named("Tom"), standing: "guest" }]);
+  assert.equal(state.profileIn(state.store.getState(), tom).shown?.standing, "guest");
+});

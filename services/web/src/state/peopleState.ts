@@ -7,7 +7,7 @@ import type { Filter } from "nostr-tools/filter";
 import { create } from "zustand";
 import { batch, chunks } from "../relay/batch";
 import { type Event, isHex32, Kind, parseObject, tagValue } from "../relay/events";
-import { retry, sleep } from "../relay/retry";
+import { keepTrying, retry, sleep } from "../relay/retry";
 import type { Name, User } from "../relay/schema";
 import type { Clock } from "../relay/timers";
 import { qualifiedName } from "./namesakes";
@@ -260,10 +260,12 @@ export class PeopleState {
         { kinds: [Kind.IdentityArchived], "#p": authors },
         extraFilter(authors),
       ),
-      fetchNames(authors).catch(console.warn), // the profiles' own names are then shown
+      fetchNames(authors).catch(console.warn), // the profiles' own names are shown meanwhile
     ]);
     this.receive(events);
+    // Nobody is looked up twice, so without a retry a guest would stay unmarked.
     if (names) this.#receiveNames(serial, authors, names);
+    else keepTrying(() => this.reloadNames(authors), this.environment.clock);
     const saved = { ...this.store.getState().saved };
     for (const pubkey of authors) delete saved[pubkey];
     this.store.setState({ saved });
