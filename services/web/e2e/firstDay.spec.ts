@@ -94,6 +94,42 @@ test("mentions, notices and the offer to add someone mark a guest", async ({ own
   await expect(button(message(page, "Ask"), "@Gina Park (deactivated)")).toBeVisible();
 });
 
+test("the switcher marks a guest in a group conversation", async ({ owner, newPage }) => {
+  const people = [await owner.addMember("Ben Ortiz"), await owner.addMember("Gina Park", "", "guest")];
+  const tags = people.map(({ pubkey }) => ["p", pubkey]);
+  await owner.post("/events", owner.sign(Kind.OpenConversation, tags, ""));
+  const page = await openAs(await newPage(), owner);
+  await expect(composer(page)).toBeVisible();
+  await page.keyboard.press("Control+k");
+  await expect(page.getByRole("option", { name: "," })).toContainText("Gina Park (guest)");
+});
+
+test("the inviter and the guest learn what to do after a removal", async ({ owner, newPage }) => {
+  const ben = await owner.addMember("Ben Ortiz");
+  await owner.publish(Kind.CreateChannel, { h: "acme", name: "acme", visibility: "private" });
+  await owner.publish(Kind.PutUser, { h: "acme", p: ben.pubkey });
+  const page = await openAs(await newPage(), owner);
+  await openAdmin(page, "Members");
+  await button(page, "Invite people").click();
+  await page.getByLabel("Role").selectOption("guest");
+  await field(page, "Channels").click();
+  await page.getByRole("option", { name: "#acme" }).click();
+  await submitDialog(page, "Create link");
+  await expect(page.getByRole("dialog")).toContainText("stops adding guests to a channel");
+
+  await owner.publish(Kind.RemoveUser, { h: "acme", p: ben.pubkey });
+  const guest = await newPage();
+  await join(guest, await field(page, "Invite link").inputValue(), "Gina Park");
+  await expect(guest.getByText("Ask the person who invited you")).toBeVisible();
+});
+
+test("a banned key is not sent to an invite", async ({ owner, newPage }) => {
+  const ben = await owner.addMember("Ben Ortiz");
+  await owner.publish(Kind.Ban, { p: ben.pubkey });
+  const page = await openAs(await newPage(), ben);
+  await expect(page.getByText(/^If you have/)).toContainText("sign out, and sign in with it");
+});
+
 test("a guest is told that a second invite adds no channel", async ({ owner, newPage }) => {
   await owner.publish(Kind.CreateChannel, { h: "acme", name: "acme" });
   const { url } = await owner.post<{ url: string }>("/api/invites", { role: "guest", channels: ["acme"] });

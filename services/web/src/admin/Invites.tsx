@@ -136,6 +136,12 @@ export function openInvite() {
           <Text c="dimmed" mt="sm">
             It is shown only once and expires {formatDateTime(invite.expires_at)}.
           </Text>
+          {field("channels") && (
+            <Text c="dimmed" mt="sm">
+              The link stops adding guests to a channel once any of its members is removed or offboarded.
+              Create a new link then.
+            </Text>
+          )}
         </>,
       );
     },

@@ -38,7 +38,7 @@ function NoChannels() {
   if (useIsGuest()) {
     return (
       <Empty icon={MessagesSquare} title="You are not in a channel yet">
-        As a guest, you see the channels that a member adds you to.
+        As a guest, you see the channels that a member adds you to. Ask the person who invited you.
       </Empty>
     );
   }

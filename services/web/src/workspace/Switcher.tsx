@@ -7,7 +7,7 @@ import { ChannelIcon } from "../chat/ChannelLabel";
 import { openConversationWith } from "../chat/channelDialogs";
 import { attentionIn, useAttentionScopes } from "../state/attention";
 import { type Channel, channelPath, useChannelSearch, useChannels } from "../state/channels";
-import { profileOf, useDirectory, useIsGuest, useProfiles } from "../state/people";
+import { markedName, profileOf, useDirectory, useIsGuest, useProfiles } from "../state/people";
 import { showError } from "../ui/actions";
 import { matchNames } from "../ui/match";
 import { Avatar, StandingBadge } from "../ui/people";
@@ -25,9 +25,10 @@ interface Option {
 
 function channelOption(channel: Channel): Option {
   const membership = channel.joined ? undefined : "Not joined";
+  const peers = channel.peers.map(profileOf);
   return {
     id: channel.id,
-    name: channel.peers.map((pubkey) => profileOf(pubkey).name).join(", ") || channel.name,
+    name: peers.length > 1 ? peers.map(markedName).join(", ") : (peers[0]?.name ?? channel.name),
     icon: <ChannelIcon channel={channel} />,
     person: channel.peers.length === 1 ? channel.peers[0] : undefined,
     note: channel.archived ? "Archived" : membership,

@@ -184,6 +184,10 @@ function NoAccess({ reason }: { reason: unknown }) {
   const cause = ended
     ? "Your session has ended."
     : "Your company needs to confirm that you still have access.";
+  const advice =
+    codeOf(reason) === "banned"
+      ? "If you have a new key, sign out, and sign in with it. Otherwise, ask an admin."
+      : "If you have an invite link, open it in this browser.";
   if (isClockError(reason)) {
     return (
       <Welcome title="Your clock is wrong" subtitle="Set the date and time of this device to automatic.">
@@ -196,7 +200,7 @@ function NoAccess({ reason }: { reason: unknown }) {
       title={lapsed ? "Sign in to continue" : "You don't have access"}
       subtitle={lapsed ? cause : describeError(reason)}
     >
-      {!lapsed && <Text ta="center">If you have an invite link, open it in this browser.</Text>}
+      {!lapsed && <Text ta="center">{advice}</Text>}
       {/* A key from escrow that is refused for another reason may have been replaced. */}
       {company?.enabled && <CompanyButton link={!relaySigns() && (lapsed || !escrowed || !company.escrow)} />}
       <Button variant={company?.enabled ? "default" : "filled"} onClick={() => location.reload()}>
