@@ -84,7 +84,7 @@ test("mentions, notices and the offer to add someone mark a guest", async ({ own
   const gina = await owner.addMember("Gina Park", "", "guest");
   await owner.publish(Kind.CreateChannel, { h: "general", name: "general" });
   const page = await openAs(await newPage(), owner);
-  await say(page, "Ask @Gina Park");
+  await say(page, "Ask @Gina Park today");
   await expect(page.getByText("Gina Park (guest) is not in this channel and will not see")).toBeVisible();
   await expect(button(message(page, "Ask"), "@Gina Park (guest)")).toBeVisible();
   await button(page, "Add to channel").click();
