@@ -116,6 +116,7 @@ func testDeletionOfDependents(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	const name, h = "dependents owner", "dependents"
 	host := c.CreateCommunity(t, "dependents.example", name)
+	c.AllowVanishing(t, host)
 	c.PutMember(t, host, "dependents alice")
 	owner, alice := e2e.DialHost(t, c.Gateway(0), host, name), e2e.DialHost(t, c.Gateway(1), host, "dependents alice")
 	owner.MustPublish(channelEvent(9007, h)...)
