@@ -210,7 +210,7 @@ func (c *check) pauses(s *Subscription, firstArrival map[int]time.Duration) {
 	longest := unknown
 	for i, arrived := range firstArrival {
 		acked := c.log.events[i].acked
-		if acked == never {
+		if acked == never || c.log.events[i].ephemeral {
 			continue
 		}
 		if arrived-acked > c.report.Longest {

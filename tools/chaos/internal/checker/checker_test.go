@@ -360,6 +360,8 @@ func TestCheck_Pauses(t *testing.T) {
 	s.addFault(Kill, "fanout-1", 16, 16) // not isolated from the previous fault
 	s.event(7, "lobby", 17, 17)
 	always.Event(id(7), sec(19))
+	s.ephemeral(8, "lobby", 3, 3)
+	always.Event(id(8), sec(19))
 	s.change("eve", "secret", false, 9, 9)
 	r := s.check(20)
 	require.Equal(t, []time.Duration{sec(0.5), sec(2)}, r.Pauses, "only bob always had access")

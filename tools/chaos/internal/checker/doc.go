@@ -48,7 +48,8 @@
 //
 // # Pauses
 //
-// A pause is the time from an event's OK to its first arrival, for a reader who always had access.
+// A pause is the time from a stored event's OK to its first arrival, for a reader who always had
+// access. Ephemeral events do not count, because a frozen NATS server passes them on when it resumes.
 // Pauses are reported but are not violations. For each fanout kill that no other fault overlaps,
 // the checker records each subscription's longest pause, counting only time after the kill.
 package checker
