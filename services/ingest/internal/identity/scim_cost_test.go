@@ -115,7 +115,8 @@ UPDATE ingest.communities SET members_due_at = now() WHERE members_due_at IS NOT
 
 	measure("join the community", 3000, func() { f.PutMember(f.Community, "hire", policy.RoleMember) })
 	measure("join the channel", 3000, inEveryone(nostr.KindJoinRequest))
-	measure("list the last member", 60, func() {
+	// Nearly half of these buffers go to planning the statements on their first use.
+	measure("list the last member", 90, func() {
 		require.NoError(t, f.Events.Precheck(ctx, f.Community, nostr.PubKey{}, func(r txn.Reader) error {
 			tags, err := channel.OwnList(ctx, r, "everyone", []nostr.PubKey{nostrtest.PubKey("hire")}, true)
 			require.Contains(t, tags, nostr.Tag{"p", nostrtest.PubKey("hire").String(), "", "member"})
