@@ -158,7 +158,7 @@ test('ACP: a turn that waits for an approval gives up its slot, and survives a r
   harness.kill()
   await harness.exited
   w.start('--ask', 'never')
-  assert.match(await w.replyTo(blocked), /^allow_once\s+\(My access has changed/)
+  assert.match(await w.replyTo(blocked), /^allow_once\s+\(My owner has changed .*asking mode/)
 })
 
 test('ACP: a paused turn resumes with the decision about its card', async (t) => {
