@@ -71,6 +71,7 @@ func (t *turn) runInSlot(
 	go func() {
 		<-s.paused // the release closes it too
 		cancel(errPaused)
+		close(s.interrupted)
 	}()
 	result, err := run(ctx)
 	if errors.Is(err, context.Canceled) && ctx.Err() != nil {

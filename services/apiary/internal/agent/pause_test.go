@@ -175,3 +175,18 @@ func TestApprovals_GiveADecisionToOneEqualCallAfterAPause(t *testing.T) {
 	}
 	require.Equal(t, int64(maxApprovals), cards.Load())
 }
+
+// A program may end its prompt as soon as its call is refused. That must count as a pause, and not as a failure.
+func TestPermit_RefusesOnlyAfterThePauseHasCanceledTheRun(t *testing.T) {
+	t.Parallel()
+	request := api.ToolApprovalRequest{Tool: "Run", Arguments: "ls"}
+	waiting := &turn{slots: newSlots(1), activity: new(activity.Log), launcher: new(launcher)}
+	waiting.launcher.settings.Asks = true
+	waiting.approvals.undelivered = map[api.ToolApprovalRequest]*approval{request: {}}
+	s := waiting.slots.request(&api.Turn{}, true)
+	_, err := waiting.runInSlot(t.Context(), s, func(ctx context.Context) (api.TurnResult, error) {
+		s.pause()
+		return api.TurnResult{}, waiting.permit(context.WithoutCancel(ctx), request)
+	})
+	require.ErrorIs(t, err, errPaused)
+}

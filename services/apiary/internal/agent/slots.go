@@ -33,6 +33,9 @@ type slot struct {
 	// paused is closed once the turn must give up its container. pause is idempotent.
 	paused chan struct{}
 	pause  func()
+	// interrupted is closed once the pause has canceled the turn's run. If the program learned of the pause any
+	// sooner, it could end its prompt first, which would fail the turn.
+	interrupted chan struct{}
 	// isIdle is true if the turn may be paused. slots.mu guards it.
 	isIdle bool
 }
@@ -43,7 +46,7 @@ func newSlots(size int) *slots { return &slots{size: size, changed: make(chan st
 func (s *slots) request(turn *api.Turn, isFirst bool) *slot {
 	requested := &slot{
 		person: turn.Person, isShared: turn.Shared, isFirst: isFirst,
-		granted: make(chan struct{}), paused: make(chan struct{}),
+		granted: make(chan struct{}), paused: make(chan struct{}), interrupted: make(chan struct{}),
 	}
 	requested.pause = sync.OnceFunc(func() { close(requested.paused) })
 	s.mu.Lock()

@@ -144,7 +144,7 @@ func (t *turn) permit(ctx context.Context, request api.ToolApprovalRequest) erro
 	if s == nil {
 		return context.Canceled
 	}
-	return t.approvals.ask(ctx, s.paused, t.asAgent, request)
+	return t.approvals.ask(ctx, s.interrupted, t.asAgent, request)
 }
 
 // release gives up the lease, so that the next attempt need not wait for the lease to expire.
