@@ -66,13 +66,16 @@ type graphModel struct {
 	users  []*e2e.Client
 	keys   []nostr.PubKey
 	events []*nostr.Event
+	// private holds the IDs of the stored events that belong to the channel.
+	private map[string]bool
 }
 
 const graphUsers, graphMembers = 8, 4
 
 func newGraphModel(t *testing.T, c *e2e.Cluster, rng *rand.Rand, name string) *graphModel {
 	t.Helper()
-	m, channel := &graphModel{}, nostrtest.Channel(channelID(t)+name)
+	m := &graphModel{private: map[string]bool{}}
+	channel := nostrtest.Channel(channelID(t) + name)
 	owner := e2e.Dial(t, c.Gateway(0), user(t, "owner"))
 	owner.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), channel, nostrtest.Tag("private"))
 	for i := range graphUsers {
@@ -102,6 +105,9 @@ func newGraphModel(t *testing.T, c *e2e.Cluster, rng *rand.Rand, name string) *g
 		e := m.events[i]
 		author := m.users[slices.Index(m.keys, e.PubKey)]
 		require.Empty(t, author.Publish(e).Message)
+		// A member's note belongs to the channel if it names an event that is already there.
+		namesPrivate := slices.ContainsFunc(e.Tags, func(tag nostr.Tag) bool { return m.private[tag.Value()] })
+		isPrivate := e.Kind == nostr.KindChat || namesPrivate && slices.Contains(m.keys[:graphMembers], e.PubKey)
 		if rng.IntN(6) == 0 {
 			opts := []nostrtest.Option{nostrtest.Kind(nostr.KindDeletion), eTag(e)}
 			if e.Kind == nostr.KindChat {
@@ -109,6 +115,7 @@ func newGraphModel(t *testing.T, c *e2e.Cluster, rng *rand.Rand, name string) *g
 			}
 			m.events[i] = author.MustPublish(opts...)
 		}
+		m.private[m.events[i].ID.String()] = isPrivate
 	}
 	return m
 }
@@ -116,8 +123,7 @@ func newGraphModel(t *testing.T, c *e2e.Cluster, rng *rand.Rand, name string) *g
 // visible returns the events that a user can read.
 func (m *graphModel) visible(reader int) []*nostr.Event {
 	return slices.DeleteFunc(slices.Clone(m.events), func(e *nostr.Event) bool {
-		_, private := e.Channel()
-		return private && reader >= graphMembers
+		return m.private[e.ID.String()] && reader >= graphMembers
 	})
 }
 
