@@ -92,7 +92,7 @@ func (r *run) reads(ctx context.Context) {
 	r.measureEach(ctx, "Open #everyone", func(int) { a.openEveryone(ctx, "") })
 	thread := one[string](ctx, r, `
 SELECT encode(id, 'hex') FROM ingest.reply_counts JOIN ingest.events USING (community_id, id)
-WHERE channel_id = 1 ORDER BY abs(descendants - 8), seq DESC LIMIT 1`)
+WHERE events.channel_id = 1 ORDER BY abs(descendants - 8), events.seq DESC LIMIT 1`)
 	r.measureEach(ctx, "Open a thread", func(int) { a.openEveryone(ctx, thread) })
 	r.measureEach(ctx, "Mentions inbox, veteran", func(int) {
 		v.call(ctx, http.MethodPost, "/query", []object{
