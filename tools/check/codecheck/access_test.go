@@ -29,6 +29,7 @@ var sanctionTable = regexp.MustCompile(
 var sanctionTableUsers = map[string][]string{
 	"saves a lookup for each member of a list": {
 		"services/ingest/internal/chat/channel.sqlListMembers",
+		"services/ingest/internal/chat/membership.sqlListMembers",
 		"services/search/internal/listing.sqlTotal",
 	},
 	"imposes, lifts or prunes a sanction": {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/jackc/pgx/v5"
 
@@ -27,11 +28,15 @@ type listMembersRow struct {
 	Last   []byte
 }
 
-// sqlListMembers lists owners, then admins, then members, each in order of joining.
+// sqlListMembers lists owners, then admins, then members, each in order of joining. A long list reads the
+// community's bans once, which saves a lookup for each member who has none.
 var sqlListMembers = stmt.Query2[tenant.ID, int, listMembersRow](`
 SELECT pubkey, role, `+position+` AS last FROM ingest.community_members m
-WHERE community_id + 0 = $1 AND NOT `+access.HasBan("$1", "m.pubkey")+`
-ORDER BY `+position+` LIMIT $2`, stmt.Uses("community_members_order"))
+WHERE community_id + 0 = $1
+    AND ($2::bigint > `+strconv.Itoa(briefListed)+`
+            AND m.pubkey NOT IN (SELECT b.pubkey FROM ingest.banned_pubkeys b WHERE b.community_id = $1)
+        OR NOT `+access.HasBan("$1", "m.pubkey")+`)
+ORDER BY `+position+` LIMIT $2`, stmt.Uses("community_members_order"), stmt.ScansCommunity("banned_pubkeys"))
 
 var sqlListsDue = stmt.Query1[int, tenant.ID](`
 SELECT id FROM ingest.communities WHERE members_due_at <= now() ORDER BY members_due_at LIMIT $1`,
