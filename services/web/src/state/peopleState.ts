@@ -263,7 +263,7 @@ export class PeopleState {
       fetchNames(authors).catch(console.warn), // the profiles' own names are shown meanwhile
     ]);
     this.receive(events);
-    // Nobody is looked up twice, so without a retry a guest would stay unmarked.
+    // The app looks up each person only once, so without a retry a guest would stay unmarked.
     if (names) this.#receiveNames(serial, authors, names);
     else keepTrying(() => this.reloadNames(authors), this.environment.clock);
     const saved = { ...this.store.getState().saved };
