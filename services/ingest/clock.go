@@ -79,8 +79,7 @@ func (s *Service) recheckAccess(ctx context.Context) error {
 	communities, err := sqlLiveCommunities().All(ctx, s.store.Pool)
 	for _, community := range communities {
 		_, modifyErr := s.store.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
-			tx.RevokeAll()
-			return tx.BumpACL(ctx)
+			return tx.RevokeAll(ctx)
 		})
 		if !errors.Is(modifyErr, txn.ErrNoCommunity) {
 			err = errors.Join(err, modifyErr)

@@ -113,7 +113,7 @@ func (s *Service) CheckAccess(
 	}
 	var guests []nostr.PubKey
 	for _, key := range keys {
-		if topic.Users[key].Banned {
+		if topic.Users[key].LockedOut {
 			resp.Banned = append(resp.Banned, key[:])
 		}
 		if topic.Users[key].Role == access.RoleGuest {

@@ -53,12 +53,12 @@ type Channel struct {
 type User struct {
 	// Anonymous is true for a reader without a key. The other fields are then zero.
 	Anonymous bool
-	// Role is the value of [RoleOf].
+	// Role is the value of [StoredRole].
 	Role Role
 	// Member is the value of [Member]. It matters only in a closed community.
 	Member bool
-	// Banned is the value of [Banned].
-	Banned bool
+	// LockedOut is the value of [LockedOut].
+	LockedOut bool
 }
 
 // Admitted reports whether u has access to c. Its SQL form is [Admitted].
@@ -66,7 +66,7 @@ func (u User) Admitted(c Community) bool {
 	switch {
 	case !c.Active:
 		return false
-	case u.Banned:
+	case u.LockedOut:
 		return false
 	case u.Anonymous:
 		return c.Public

@@ -3,9 +3,19 @@ package access
 // A ban leaves a key's memberships and roles stored (ADR 201). The functions in this file say what those still
 // count for. None of them decides the key's own access, which needs [Admitted].
 
-// Barred is true if the key is [Banned], and a sign-in would not change that.
+// Barred is true if the key is [LockedOut], and a sign-in would not change that.
 func Barred(community, key string) string {
 	return `EXISTS (SELECT ` + keyIn("effective_bans", community, key) + ` AND NOT acl_effective_bans.lapsed OFFSET 0)`
+}
+
+// ActiveRole is like [StoredRole], but empty for a key that is [Barred].
+func ActiveRole(community, key string) string {
+	return `(CASE WHEN ` + Barred(community, key) + ` THEN '' ELSE ` + StoredRole(community, key) + ` END)`
+}
+
+// ActiveChannelRole is like [StoredChannelRole], but empty for a key that is [Barred].
+func ActiveChannelRole(community, channel, key string) string {
+	return `(CASE WHEN ` + Barred(community, key) + ` THEN '' ELSE ` + StoredChannelRole(community, channel, key) + ` END)`
 }
 
 // HasBan is true if a ban or a deactivation names the key itself. The lists of a community's and a group's
@@ -41,7 +51,7 @@ func Ownerless(community, ch string) string {
 // [Ownerless]. Its admins stand in. If none [MayManage] it, the members of a private channel do. Anyone could
 // join an open channel in order to take it, so that is left to the community's moderators.
 func StandsIn(community, ch, key string) string {
-	role := ChannelRole(community, ch+".id", key)
+	role := StoredChannelRole(community, ch+".id", key)
 	return `((` + role + ` = 'admin' OR ` + ch + `.visibility = 'private' AND ` + role + ` = 'member'
             AND NOT EXISTS (SELECT ` + managersBefore(community, ch, `'\x02'`) + `
                 AND ` + MayManage(community, "acl_manager.pubkey") + ` OFFSET 0))

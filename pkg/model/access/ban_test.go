@@ -8,6 +8,10 @@ import (
 
 var banProbes = []probe{
 	userProbe("Barred", access.Barred("mc.id", "mu.key"), nothing, isBarred),
+	userProbe("ActiveRole", access.ActiveRole("mc.id", "mu.key"), nothing,
+		func(c *community, user, _ string) any { return c.unlessBarred(user, c.user(user).Role) }),
+	userProbe("ActiveChannelRole", access.ActiveChannelRole("mc.id", "ch.id", "mu.key"), allChannels,
+		func(c *community, user, h string) any { return c.unlessBarred(user, c.channelRoles[pair{h, user}]) }),
 	{
 		name: "workflow.barred_keys", want: isBarred,
 		query: forUsers(nothing, `(mc.id, mu.key) IN (SELECT * FROM workflow.barred_keys)`),
@@ -68,4 +72,11 @@ func abandonedCommunity() *community {
 		c.channelRoles[pair{h, "member"}] = "member"
 	}
 	return c
+}
+
+func (c *community) unlessBarred(user string, role any) any {
+	if barred, _ := isBarred(c, user, "").(bool); barred {
+		return ""
+	}
+	return role
 }

@@ -8,8 +8,8 @@
 //     recipient.
 //   - A banned key is not admitted, and neither are its agents. Agents also share their owner's
 //     timeout. The key's memberships and roles stay stored, and give it nothing.
-//   - A key whose lease from company sign-in has ended counts as banned.
-//   - A replaced key and an imported author's key count as banned. So do a replaced key's agents,
+//   - A key whose lease from company sign-in has ended is locked out until the next sign-in.
+//   - A replaced key and an imported author's key are locked out. So are a replaced key's agents,
 //     until the new key attests them.
 //   - An admitted owner or admin of a community moderates it.
 //   - An admitted key reads the channels that it is a member of. Unless it is a guest, it also
@@ -21,6 +21,19 @@
 //   - A file that was attached in a channel is readable only by its uploaders and by the readers of
 //     an event that shares it.
 //   - Hidden data is indistinguishable from nonexistent data.
+//
+// Each predicate has the same name in Go and in SQL. An x marks the states in which it is true:
+//
+//	State of the key                  HasBan Retired Barred Lapsed LockedOut Deactivated Admitted
+//	Member, even with a timeout       .      .       .      .      .         .           x
+//	Member whose lease has ended      .      .       .      x      x         .           .
+//	Banned or offboarded              x      .       x      .      x         x           .
+//	Agent of a banned or replaced key .      .       x      .      x         x           .
+//	Replaced key or imported author   .      x       x      .      x         x           .
+//	Non-member of a closed community  .      .       .      .      .         x           .
+//
+// Use [Admitted] for a key's own access, and [ActiveRole] or [ActiveChannelRole] for the role that
+// counts. A name with "Stored" ignores bans, expiry and removal.
 //
 // The rules have three forms, which the tests run against the same scenarios:
 //

@@ -1,7 +1,7 @@
 package access
 
 // Retired is true if the key was replaced, or stands for an imported author. Such a key is also
-// [Banned].
+// [LockedOut].
 func Retired(community, key string) string {
 	return `EXISTS (SELECT ` + keyIn("archived_identities", community, key) + `
         AND (acl_archived_identities.imported OR acl_archived_identities.replaced_by IS NOT NULL) OFFSET 0)`

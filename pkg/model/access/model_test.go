@@ -287,7 +287,7 @@ func (c *community) user(name string) access.User {
 	sponsored := sponsor != "" && sponsor != access.RoleGuest && unexpired(a.until) && !c.refusesAgents
 	return access.User{
 		Role: c.roles[name], Member: c.roles[name] != "" || sponsored,
-		Banned: c.hasBan(name) || c.hasBan(a.owner) || !unexpired(c.leasedUntil(name)) ||
+		LockedOut: c.hasBan(name) || c.hasBan(a.owner) || !unexpired(c.leasedUntil(name)) ||
 			a.suspended || c.isRetired(name),
 	}
 }

@@ -10,11 +10,11 @@ func reported(community, target, isFile string) string {
 		` AND acl_reported.target = ` + target + ` AND acl_reported.is_file = ` + isFile + ` OFFSET 0)`
 }
 
-// ModeratedEvent is true if a [Reader] who is a moderator may act on event e: they can read it, or one of its
-// readers has reported it. Like [VisibleEvent], it does not check [Unexpired].
-var ModeratedEvent = `(` + VisibleEvent + ` OR ` + reported("@community", "e.id", "false") + `)`
+// ModeratedStoredEvent is true if a [Reader] who is a moderator may act on event e: they can read it, or one of its
+// readers has reported it. It includes expired and [Hidden] events, because a moderator can restore the latter.
+var ModeratedStoredEvent = `(` + visibleStoredEvent + ` OR ` + reported("@community", "e.id", "false") + `)`
 
-// ModeratedFile is like [ModeratedEvent] for a file and a moderator's key. It does not check [LiveFile].
+// ModeratedFile is like [ModeratedStoredEvent] for a file and a moderator's key. It does not check [LiveFile].
 func ModeratedFile(community, hash, key string) string {
 	return `(` + ReadsFile(community, hash, key) + ` OR ` + reported(community, hash, "true") + `)`
 }

@@ -29,7 +29,7 @@ func insertReports(b *pgx.Batch, c *community) {
 var moderationProbes = []probe{
 	userProbe("Hidden", access.Hidden("e"), allEvents,
 		func(_ *community, _, name string) any { return events[name].expires < 0 }),
-	eventProbe("ModeratedEvent", access.ModeratedEvent, func(r reader, e event) bool {
+	eventProbe("ModeratedStoredEvent", access.ModeratedStoredEvent, func(r reader, e event) bool {
 		return r.seesEvent(e) || r.isReported("in "+e.channel, false)
 	}),
 	userProbe("ModeratedFile", access.ModeratedFile("mc.id", "f.sha256", "mu.key"), allFiles,

@@ -33,7 +33,7 @@ const (
 )
 
 // SQL fragments about a [Reader]. The statement must start with ReaderCTE. Its parameters
-// @community and @keys are the fields of a Reader, which the statement's arguments can embed.
+// @community, @keys and @now are the fields of a Reader, which the statement's arguments can embed.
 var (
 	// ReaderCTE defines the reader relation used by the other fragments. It has one row, or none if
 	// the community is missing or archived. Columns:
@@ -57,7 +57,7 @@ var (
     ) AS k (keys)
     CROSS JOIN LATERAL (
         SELECT bool_or(` + ModeratorRole("own.role") + `) AS is_moderator, bool_and(own.role = 'guest') AS is_guest
-        FROM (SELECT ` + RoleOf("c.id", "q.key") + ` AS role FROM unnest(k.keys) AS q (key) OFFSET 0) AS own
+        FROM (SELECT ` + StoredRole("c.id", "q.key") + ` AS role FROM unnest(k.keys) AS q (key) OFFSET 0) AS own
     ) AS r
     WHERE c.id = @community AND c.archived_at IS NULL)`
 
@@ -102,10 +102,15 @@ var (
             WHERE q.key = ANY (e.audience)
                 AND (e.kind <> 1059 OR NOT ` + Vanished("@community", "q.key", "e.created_at") + `) OFFSET 0)))`
 
-	// VisibleEvent is true if the reader can read event e. It combines all of the checks except
-	// [Unexpired], and needs the columns pubkey, kind, created_at, channel_id and audience.
-	VisibleEvent = `(` + ReaderAdmitted + ` AND ` + ReadableEvent + ` AND ` + InGuestScope + ` AND ` + NotVanished +
-		` AND ` + InAudience + `)`
+	// VisibleEvent is true if the reader can read event e, which has neither expired nor been removed.
+	VisibleEvent = `(` + Unexpired("e", "@now") + ` AND ` + visibleStoredEvent + `)`
+
+	// VisibleInChannel is [VisibleEvent] for a statement that has checked [ReaderAdmitted], and has
+	// found the event's channel to be a [ReadableChannel].
+	VisibleInChannel = `(` + Unexpired("e", "@now") + ` AND ` + NotVanished + ` AND ` + InAudience + `)`
+
+	visibleStoredEvent = `(` + ReaderAdmitted + ` AND ` + ReadableEvent + ` AND ` + InGuestScope +
+		` AND ` + NotVanished + ` AND ` + InAudience + `)`
 )
 
 // Orphan is true if e, the alias of a row of ingest.events, is a comment or repost from release 0.6.0 whose

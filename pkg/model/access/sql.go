@@ -12,14 +12,15 @@ func keyIn(relation, community, key string) string {
 		` WHERE ` + alias + `.community_id = ` + community + ` AND ` + alias + `.pubkey = ` + key
 }
 
-// RoleOf returns the key's own [Role], which is empty for a non-member.
-func RoleOf(community, key string) string {
+// StoredRole returns the key's own [Role], which is empty for a non-member. It outlasts a ban,
+// unlike [ActiveRole].
+func StoredRole(community, key string) string {
 	return `coalesce((SELECT acl_community_members.role ` + keyIn("community_members", community, key) + `), '')`
 }
 
 // Guest is true if the key has [RoleGuest].
 func Guest(community, key string) string {
-	return `(` + RoleOf(community, key) + ` = 'guest')`
+	return `(` + StoredRole(community, key) + ` = 'guest')`
 }
 
 // Member is true if the key is a member, or is an agent that is admitted through its owner. It
@@ -28,12 +29,12 @@ func Member(community, key string) string {
 	return `EXISTS (SELECT ` + keyIn("effective_members", community, key) + ` OFFSET 0)`
 }
 
-// Banned is true if the key or its owner is banned, or has an expired lease.
-func Banned(community, key string) string {
+// LockedOut is true if the key has no access whatever its memberships: it is [Barred] or [Lapsed].
+func LockedOut(community, key string) string {
 	return `EXISTS (SELECT ` + keyIn("effective_bans", community, key) + ` OFFSET 0)`
 }
 
-// Lapsed is true if the key is [Banned] only because a lease has expired, so that a sign-in would
+// Lapsed is true if the key is [LockedOut] only because a lease has expired, so that a sign-in would
 // restore its access.
 func Lapsed(community, key string) string {
 	return `((SELECT bool_and(acl_effective_bans.lapsed) ` + keyIn("effective_bans", community, key) + `) IS TRUE)`
@@ -56,7 +57,7 @@ func TimedOutUntil(community, key string) string {
 // Admits is like [Admitted] for a caller that has joined ingest.communities with the alias c. It
 // does not check whether the community is archived.
 func Admits(c, key string) string {
-	return `(NOT ` + Banned(c+".id", key) + ` AND (` + c + `.access <> 'closed' OR ` + Member(c+".id", key) + `))`
+	return `(NOT ` + LockedOut(c+".id", key) + ` AND (` + c + `.access <> 'closed' OR ` + Member(c+".id", key) + `))`
 }
 
 // Admitted is true if the key has access to the community. Its Go form is [User.Admitted].
@@ -75,7 +76,7 @@ func ModeratorRole(role string) string { return role + ` IN ('owner', 'admin')` 
 
 // Moderator is true if the key moderates the community. Its Go form is [User.Moderates].
 func Moderator(community, key string) string {
-	return `(` + ModeratorRole(RoleOf(community, key)) + ` AND ` + Admitted(community, key) + `)`
+	return `(` + ModeratorRole(StoredRole(community, key)) + ` AND ` + Admitted(community, key) + `)`
 }
 
 // inChannel returns the FROM and WHERE clauses that look up a member of a channel.
@@ -88,9 +89,9 @@ func InChannel(community, channel, key string) string {
 	return `EXISTS (SELECT ` + inChannel(community, channel, key) + ` OFFSET 0)`
 }
 
-// ChannelRole returns the key's role in the channel with the given surrogate key, or an empty
-// string for a non-member. It does not check that the key is [Admitted].
-func ChannelRole(community, channel, key string) string {
+// StoredChannelRole returns the key's role in the channel with the given surrogate key, or an empty
+// string for a non-member. It outlasts a ban, unlike [ActiveChannelRole].
+func StoredChannelRole(community, channel, key string) string {
 	return `coalesce((SELECT acl_channel_members.role ` + inChannel(community, channel, key) + `), '')`
 }
 
@@ -124,10 +125,14 @@ func Vanished(community, key, createdAt string) string {
 }
 
 // Unexpired is true if e, the alias of a row of ingest.events, has not expired (NIP-40) by now, in
-// Unix seconds.
+// Unix seconds. It is false for an event that is [Hidden] or marked with [EraseNow].
 func Unexpired(e, now string) string {
 	return `(` + e + `.expires_at IS NULL OR ` + e + `.expires_at > ` + now + `)`
 }
+
+// EraseNow is the value of ingest.events.expires_at that hides an event for good, and makes the next
+// sweep erase it.
+const EraseNow = `1`
 
 // DatabaseTime is the start of the transaction in Unix seconds.
 const DatabaseTime = `extract(epoch FROM now())`

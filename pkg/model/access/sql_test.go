@@ -87,12 +87,12 @@ func orNull[T comparable](value T) any {
 }
 
 var keyProbes = []probe{
-	userProbe("RoleOf", access.RoleOf("mc.id", "mu.key"), nothing,
+	userProbe("StoredRole", access.StoredRole("mc.id", "mu.key"), nothing,
 		func(c *community, user, _ string) any { return c.user(user).Role }),
 	userProbe("Guest", access.Guest("mc.id", "mu.key"), nothing,
 		func(c *community, user, _ string) any { return c.isGuest(user) }),
 	userProbe("Member", access.Member("mc.id", "mu.key"), nothing, isMember),
-	userProbe("Banned", access.Banned("mc.id", "mu.key"), nothing, isBanned),
+	userProbe("LockedOut", access.LockedOut("mc.id", "mu.key"), nothing, isLockedOut),
 	userProbe("Lapsed", access.Lapsed("mc.id", "mu.key"), nothing, func(c *community, user, _ string) any {
 		return !unexpired(c.leasedUntil(user)) && !c.hasBan(user) && !c.hasBan(c.agents[user].owner)
 	}),
@@ -116,7 +116,7 @@ var keyProbes = []probe{
 		lapsed := !unexpired(c.leasedUntil(user)) && !c.hasBan(user) && !c.hasBan(c.agents[user].owner)
 		return !c.user(user).Admitted(c.settings()) && (!lapsed || !c.user(user).Member)
 	}),
-	userProbe("ModeratorRole", access.ModeratorRole(access.RoleOf("mc.id", "mu.key")), nothing,
+	userProbe("ModeratorRole", access.ModeratorRole(access.StoredRole("mc.id", "mu.key")), nothing,
 		func(c *community, user, _ string) any { return c.user(user).Role.Moderates() }),
 	userProbe("Moderator", access.Moderator("mc.id", "mu.key"), nothing,
 		func(c *community, user, _ string) any { return c.user(user).Moderates(c.settings()) }),
@@ -147,7 +147,7 @@ var keyProbes = []probe{
 	},
 	userProbe("InChannel", access.InChannel("mc.id", "ch.id", "mu.key"), allChannels,
 		func(c *community, user, h string) any { return c.channel(h, user).Member }),
-	userProbe("ChannelRole", access.ChannelRole("mc.id", "ch.id", "mu.key"), allChannels,
+	userProbe("StoredChannelRole", access.StoredChannelRole("mc.id", "ch.id", "mu.key"), allChannels,
 		func(c *community, user, h string) any { return c.channelRoles[pair{h, user}] }),
 	userProbe("SeesChannel", access.SeesChannel("mc.id", "ch", "mu.key"), allChannels,
 		func(c *community, user, h string) any { return c.sees(user, h) }),
@@ -157,7 +157,7 @@ var keyProbes = []probe{
 		func(c *community, user, _ string) any { return orNull(c.vanished[user]) }),
 	userProbe("Vanished", access.Vanished("mc.id", "mu.key", "e.created_at"), allEvents,
 		func(c *community, user, name string) any { return c.hasVanished(user, events[name].createdAt()) }),
-	userProbe("Unexpired", access.Unexpired("e", strconv.Itoa(now)), allEvents,
+	userProbe("Unexpired", access.Unexpired("e", "@now"), allEvents,
 		func(_ *community, _, name string) any { return unexpired(events[name].expires) }),
 	userProbe("Orphan", access.Orphan("e"), allEvents,
 		func(_ *community, _, name string) any { return events[name].orphan }),
@@ -178,7 +178,7 @@ var keyProbes = []probe{
 }
 
 func isMember(c *community, user, _ string) any      { return c.user(user).Member }
-func isBanned(c *community, user, _ string) any      { return c.user(user).Banned }
+func isLockedOut(c *community, user, _ string) any   { return c.user(user).LockedOut }
 func timedOutUntil(c *community, user, _ string) any { return orNull(c.timedOutUntil(user)) }
 func uploaded(c *community, user, file string) any   { return c.uploaded(user, file) }
 
@@ -229,9 +229,17 @@ var readerProbes = []probe{
 	eventProbe("InAudience", access.InAudience, reader.inAudience),
 	{
 		name: "VisibleEvent", fragment: access.VisibleEvent, query: forReaders(access.ReaderCTE, allEvents, `{} IS TRUE`),
-		want: func(c *community, subject, name string) any { return c.reader(subject).seesEvent(events[name]) },
+		want: func(c *community, subject, name string) any {
+			return unexpired(events[name].expires) && c.reader(subject).seesEvent(events[name])
+		},
 	},
+	eventProbe("VisibleInChannel", access.VisibleInChannel, func(r reader, e event) bool {
+		return unexpired(e.expires) && r.notVanished(e) && r.inAudience(e)
+	}),
 }
+
+// unprobed lists the exported names that hold no rule of their own.
+var unprobed = []string{"DatabaseTime", "EraseNow", "ReaderAdmitted"}
 
 // requestedChannels is the value of @channels.
 var requestedChannels = []string{"lobby", "team", "deleted"}
@@ -239,7 +247,7 @@ var requestedChannels = []string{"lobby", "team", "deleted"}
 // schemaProbes test the rules that the schema defines.
 var schemaProbes = []probe{
 	{name: "ingest.effective_members", query: forUsers(nothing, access.Member("mc.id", "mu.key")), want: isMember},
-	{name: "ingest.effective_bans", query: forUsers(nothing, access.Banned("mc.id", "mu.key")), want: isBanned},
+	{name: "ingest.effective_bans", query: forUsers(nothing, access.LockedOut("mc.id", "mu.key")), want: isLockedOut},
 	{
 		name: "ingest.effective_timeouts", want: timedOutUntil,
 		query: forUsers(nothing, `extract(epoch FROM `+access.TimedOutUntil("mc.id", "mu.key")+`)::bigint`),
@@ -330,7 +338,7 @@ type querier interface {
 
 // disagreement describes the first result of p that differs from the model, or returns "".
 func (w *world) disagreement(ctx context.Context, db querier, p probe) (string, error) {
-	query := strings.NewReplacer("@community", "mc.id", "@keys", "mr.keys").
+	query := strings.NewReplacer("@community", "mc.id", "@now", strconv.Itoa(now), "@keys", "mr.keys").
 		Replace(strings.Replace(p.query, "{}", p.fragment, 1))
 	query = strings.ReplaceAll(query, "@channels", "'{"+strings.Join(requestedChannels, ",")+"}'")
 	for _, c := range w.communities {
@@ -393,7 +401,7 @@ func TestProbes_CoverEveryFragment(t *testing.T) {
 				return true
 			}
 			// These have no clauses, and the probes use them.
-			if declared.IsExported() && !slices.Contains([]string{"Bind", "DatabaseTime", "ReaderAdmitted"}, declared.Name) {
+			if declared.IsExported() && !slices.Contains(unprobed, declared.Name) {
 				require.True(t, hasProbe(declared.Name), "add a probe for %s", declared.Name)
 			}
 			return false

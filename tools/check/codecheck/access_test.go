@@ -129,7 +129,7 @@ func TestDeclarationsNamingSanctions(t *testing.T) {
 // Index: banned_pubkeys_pkey. This comment names ingest.timeouts.
 const sqlMuted = "SELECT FROM ingest.timeouts"
 const message = "the author has vanished"
-var sqlAllowed = "SELECT NOT " + access.Banned("$1", "$2")
+var sqlAllowed = "SELECT NOT " + access.LockedOut("$1", "$2")
 func isGone() { query("SELECT FROM ingest." + "vanished") }
 func isBanned() { const sql = "SELECT FROM ingest.effective_bans" }
 const sqlBan = "SELECT FROM ingest.banned_pubkeys_by_pubkey($1, $2)"

@@ -110,7 +110,7 @@ CREATE TABLE ingest.community_deletions (
     hosts        text[]      NOT NULL,
     requested_at timestamptz NOT NULL DEFAULT now(),
     lease_holder text        NOT NULL DEFAULT '',
-    lease_until  timestamptz NOT NULL DEFAULT '-infinity',
+    lease_until  timestamptz NOT NULL DEFAULT '-infinity', -- -infinity until the purge starts
     removed      bigint      NOT NULL DEFAULT 0,
     finished_at  timestamptz
 );
@@ -199,7 +199,8 @@ CREATE TABLE ingest.revoked_agents (
 GRANT SELECT, INSERT, DELETE ON ingest.revoked_agents TO apiary_ingest;
 
 -- sponsor added pubkey to the community, changed its role, or created the invite that it used. A row outlives the
--- membership, so that a ban and its end do not hide who admitted a key.
+-- membership, so that a ban and its end do not hide who admitted a key. A sponsor of all zeros
+-- (membership.departed) records that the key has left the community at some time.
 CREATE TABLE ingest.admissions (
     community_id bigint NOT NULL REFERENCES ingest.communities (id) ON DELETE CASCADE,
     sponsor      bytea  NOT NULL CHECK (octet_length(sponsor) = 32),
@@ -329,7 +330,7 @@ GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.channel_invites TO apiary_ingest;
 CREATE TABLE ingest.deleted_channels (
     community_id bigint      NOT NULL REFERENCES ingest.communities (id) ON DELETE CASCADE,
     channel_id   bigint      NOT NULL,
-    deleted_at   timestamptz NOT NULL DEFAULT now(),
+    deleted_at   timestamptz NOT NULL DEFAULT now(), -- 'epoch' makes the purge due at once
     -- The sweep continues with the events whose ord is at most this.
     sweep_ord    bigint      NOT NULL DEFAULT 9223372036854775807,
     PRIMARY KEY (community_id, channel_id)
@@ -361,6 +362,8 @@ CREATE TABLE ingest.events (
     created_at   bigint      NOT NULL, -- the signed timestamp, in Unix seconds
     committed_at timestamptz NOT NULL,
     channel_id   bigint,
+    -- The NIP-40 expiry in Unix seconds, or NULL. A negative value marks an event in the trash
+    -- (access.Hidden, ingest.expiry), and 1 an event that the next sweep erases (access.EraseNow).
     expires_at   bigint,
     kind         integer     NOT NULL,
     size         integer     NOT NULL, -- of the event's JSON, in bytes
@@ -1300,7 +1303,7 @@ CREATE TABLE ingest.hosted_agents (
     -- The created_at of the profile that matches the settings, and whether it remains to be published.
     profile_at   bigint      NOT NULL,
     profile_due  boolean     NOT NULL DEFAULT true,
-    -- When the harness last asked for a turn.
+    -- When the harness last asked for a turn, or -infinity if it never has.
     seen_at      timestamptz NOT NULL DEFAULT '-infinity',
     created_at   timestamptz NOT NULL DEFAULT now(),
     instructions text        NOT NULL DEFAULT '',

@@ -35,8 +35,8 @@ type Declaration struct {
 	Params []reflect.Type
 	// Row is the type of a result row, or nil if the caller reads none.
 	Row reflect.Type
-	// Uses, ScansCommunity and Scans hold the arguments of the options with those names.
-	Uses, ScansCommunity, Scans []string
+	// Uses, ScansCommunity, Scans and CrossesCommunities hold the arguments of the options with those names.
+	Uses, ScansCommunity, Scans, CrossesCommunities []string
 	// WallClock holds the argument of the option with that name.
 	WallClock string
 	// Err reports names in the text that do not match the argument struct.
@@ -72,6 +72,13 @@ func ScansCommunity(tables ...string) Option {
 // all communities. That suits only a small table or a background job.
 func Scans(tables ...string) Option {
 	return func(d *Declaration) { d.Scans = append(d.Scans, tables...) }
+}
+
+// CrossesCommunities lists the tables, without their schemas, in which the statement finds rows of any
+// community, as a job does that looks for due rows. The plan test fails if the statement reads another
+// table without comparing its community_id, unless [Scans] lists that table.
+func CrossesCommunities(tables ...string) Option {
+	return func(d *Declaration) { d.CrossesCommunities = append(d.CrossesCommunities, tables...) }
 }
 
 // WallClock says why a statement may delete, or find due rows, by a time that is not confirmed. Any other such

@@ -86,16 +86,16 @@ func TestAuthorize_Verdicts(t *testing.T) {
 			s.Deleted = map[policy.EventKey]bool{ve.Key(): true}
 		}},
 		{name: "banned", by: in(open), want: policy.Banned, change: func(_ *policy.ValidatedEvent, s *policy.State) {
-			s.Banned = map[policy.MemberKey]bool{{Community: open, PubKey: alice}: true}
+			s.LockedOut = map[policy.MemberKey]bool{{Community: open, PubKey: alice}: true}
 		}},
 		{
 			name: "another key of the principal is banned", by: in(open),
 			change: func(_ *policy.ValidatedEvent, s *policy.State) {
-				s.Banned = map[policy.MemberKey]bool{{Community: open, PubKey: nostrtest.PubKey("bob")}: true}
+				s.LockedOut = map[policy.MemberKey]bool{{Community: open, PubKey: nostrtest.PubKey("bob")}: true}
 			},
 		},
 		{name: "banned elsewhere", by: in(open), change: func(_ *policy.ValidatedEvent, s *policy.State) {
-			s.Banned = map[policy.MemberKey]bool{{Community: closed, PubKey: alice}: true}
+			s.LockedOut = map[policy.MemberKey]bool{{Community: closed, PubKey: alice}: true}
 		}},
 		{name: "disallowed kind", by: in(open), want: notAccepted, change: func(_ *policy.ValidatedEvent, s *policy.State) {
 			s.DisallowedKinds = map[policy.KindKey]bool{{Community: open, Kind: 1}: true}

@@ -22,7 +22,7 @@ type accessRow struct {
 	Closed        bool
 	Role          access.Role
 	Member        bool
-	Banned        bool
+	LockedOut     bool
 	Lapsed        bool
 	Owner         []byte
 	TimedOut      bool
@@ -30,9 +30,9 @@ type accessRow struct {
 }
 
 var sqlAccess = stmt.Query2[tenant.ID, nostr.PubKey, accessRow](`
-SELECT c.access = 'closed' AS closed, ` + access.RoleOf("$1", "$2") + ` AS role,
+SELECT c.access = 'closed' AS closed, ` + access.StoredRole("$1", "$2") + ` AS role,
     ` + access.Member("$1", "$2") + ` AS member,
-    ` + access.Banned("$1", "$2") + ` AS banned, ` + access.Lapsed("$1", "$2") + ` AS lapsed,
+    ` + access.LockedOut("$1", "$2") + ` AS locked_out, ` + access.Lapsed("$1", "$2") + ` AS lapsed,
     ` + access.OwnerOf("$1", "$2") + ` AS owner,
     ` + access.TimedOutUntil("$1", "$2") + ` IS NOT NULL AS timed_out,
     ` + access.VanishedUntil("$1", "$2") + ` AS vanished_until
@@ -65,8 +65,8 @@ type Access struct {
 	// Person is whom the user's work is charged to: an agent's owner, or else the user.
 	Person User
 
-	banned, lapsed, timedOut bool
-	vanishedUntil            *int64
+	lockedOut, lapsed, timedOut bool
+	vanishedUntil               *int64
 }
 
 // Access returns the user's status, or ErrNotFound if the community is archived or deleted.
@@ -82,7 +82,7 @@ func readAccess(ctx context.Context, db stmt.DB, u User) (a Access, err error) {
 	community.Closed = row.Closed
 	user.Role = row.Role
 	user.Member = row.Member
-	user.Banned = row.Banned
+	user.LockedOut = row.LockedOut
 	a.lapsed = row.Lapsed
 	a.timedOut = row.TimedOut
 	a.vanishedUntil = row.VanishedUntil
@@ -94,7 +94,7 @@ func readAccess(ctx context.Context, db stmt.DB, u User) (a Access, err error) {
 	copy(a.Person.PubKey[:], row.Owner)
 	a.Member = user.Admitted(community)
 	a.Moderator = user.Moderates(community)
-	a.banned = user.Banned
+	a.lockedOut = user.LockedOut
 	return a, nil
 }
 
@@ -110,7 +110,7 @@ func (a Access) CheckRead() error {
 	switch {
 	case a.lapsed:
 		return fault.New(fault.Blocked, "sign in with your company account to continue").WithCode(errcode.SignInRequired)
-	case a.banned:
+	case a.lockedOut:
 		return fault.New(fault.Blocked, "you are banned from this community").WithCode(errcode.Banned)
 	case !a.Member:
 		return fault.New(fault.Restricted, "not a relay member")

@@ -53,7 +53,7 @@ guests AS MATERIALIZED (
 SELECT ch.position, ch.h AS id, ch.name, ch.type, ch.about, ch.topic, ch.visibility = 'private' AS private,
     ch.archived_at IS NOT NULL AS archived, ch.closed OR ch.visibility = 'private' AS closed, ch.restricted
         OR ch.visibility = 'private' AS restricted, coalesce(ch.ttl_seconds, 0) AS ttl,
-    `+access.ChannelRole("@community", "ch.id", self)+` AS role,
+    `+access.StoredChannelRole("@community", "ch.id", self)+` AS role,
     `+access.StandsIn("@community", "ch", self)+` AS stands_in,
     coalesce(ch.member_count, (SELECT count(*) `+membersOf("ch.id")+`)) - ch.unlisted_count AS member_count,
     CASE WHEN @ids::text[] IS NULL AND NOT @joined THEN false

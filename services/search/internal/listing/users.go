@@ -107,16 +107,16 @@ SELECT n.pubkey, n.role, n.pubkey || convert_to(n.term, 'UTF8') FROM (
 WHERE CASE WHEN @members THEN n.role <> '' AND `+listed("n.pubkey")+`
         ELSE NOT `+access.Deactivated("@community", "n.pubkey")+` END
     AND EXISTS (SELECT FROM ingest.events_by_seq(@community, n.seq) AS e
-        WHERE `+access.VisibleEvent+` AND `+access.Unexpired("e", "@now")+`)
+        WHERE `+access.VisibleEvent+`)
 ORDER BY n.term, n.pubkey`, stmt.Uses("names_pkey", "channel_members_order", "channel_members_pubkey"))
 )
 
 // roleOf returns the key's role in @channel. If that is 0, it returns its role in the community, as far as
 // the reader may know it.
 func roleOf(key string) string {
-	return `CASE WHEN @channel::bigint <> 0 THEN ` + access.ChannelRole("@community", "@channel", key) + `
+	return `CASE WHEN @channel::bigint <> 0 THEN ` + access.StoredChannelRole("@community", "@channel", key) + `
         WHEN NOT ` + isGuest + ` OR ` + key + ` = ` + self + `
-        THEN ` + access.RoleOf("@community", key) + ` ELSE '' END`
+        THEN ` + access.StoredRole("@community", key) + ` ELSE '' END`
 }
 
 // listed is false for an imported author and a banned key, except in a conversation, as in kind 39002.
@@ -130,7 +130,7 @@ SELECT u.position, u.pubkey, u.role, (
     SELECT e.body FROM ingest.addresses a
     CROSS JOIN ingest.events_by_id(@community, a.id) AS e
     WHERE a.community_id = @community AND a.kind = 0 AND a.pubkey = u.pubkey AND a.d = ''
-        AND e.size <= `+maxProfileBytes+` AND `+access.VisibleEvent+` AND `+access.Unexpired("e", "@now")+`)
+        AND e.size <= `+maxProfileBytes+` AND `+access.VisibleEvent+`)
     AS profile
 FROM (`+source+` LIMIT @limit) AS u (pubkey, role, position)
 WHERE `+access.ReaderAdmitted+` AND (@channel::bigint = 0 OR EXISTS (

@@ -56,11 +56,11 @@ tagged AS (
 SELECT id, body FROM (
     SELECT e.id, e.body, sum(e.size) OVER (ORDER BY k.ord DESC ROWS UNBOUNDED PRECEDING) - e.size AS bytes_before
     FROM tagged k CROSS JOIN ingest.events_by_seq(@community, k.seq) AS e
-    WHERE `+access.ReaderAdmitted+` AND `+access.Unexpired("e", "@now")+` AND CASE
+    WHERE `+access.ReaderAdmitted+` AND CASE
         WHEN @channel::text = '' THEN `+access.VisibleEvent+`
         ELSE e.channel_id = (
                 SELECT ch.id FROM ingest.channels_by_h(@community, @channel) AS ch WHERE `+access.ReadableChannel+`)
-            AND `+access.NotVanished+` AND `+access.InAudience+` END
+            AND `+access.VisibleInChannel+` END
     ORDER BY k.ord DESC LIMIT @limit
 ) AS related WHERE bytes_before < @max_bytes`, stmt.Uses("event_tags_kind"))
 

@@ -37,7 +37,7 @@ type profilesByTextArgs struct {
 var sqlProfilesByText = stmt.Query[profilesByTextArgs, Profile](`
 SELECT e.body AS raw, e.added_at IS NOT NULL AS member FROM (
     SELECT e.*, m.added_at FROM search.documents d
-    JOIN ingest.events_by_seq(@community, d.seq) AS e ON e.expires_at IS NULL OR e.expires_at > @now
+    JOIN ingest.events_by_seq(@community, d.seq) AS e ON `+access.Live("@community", "e", "@now")+`
     LEFT JOIN ingest.community_members_by_pubkey(@community, e.pubkey) AS m ON true
     WHERE search.terms(d.words, d.community_id, d.channel_id, d.author) @@ @query::text::tsquery
             AND d.community_id + 0 = @community AND d.kind = 0
@@ -46,8 +46,7 @@ SELECT e.body AS raw, e.added_at IS NOT NULL AS member FROM (
 WHERE e.size <= @max_profile_bytes
     AND EXISTS (SELECT FROM ingest.communities_by_id(@community) AS c
         WHERE c.archived_at IS NULL AND (c.access <> 'closed' OR e.added_at IS NOT NULL))
-    AND NOT `+access.Banned("@community", "e.pubkey")+`
-    AND NOT `+access.Vanished("@community", "e.pubkey", "e.created_at")+`
+    AND NOT `+access.LockedOut("@community", "e.pubkey")+`
 ORDER BY e.added_at, e.pubkey LIMIT @limit`, stmt.Uses("documents_profiles"))
 
 // Profile is a kind 0 event.

@@ -106,18 +106,18 @@ var sqlReports = stmt.Query[reportsArgs, commitlog.JSON](`
 WITH newest AS MATERIALIZED (
     SELECT e.created_at, e.id, e.pubkey, e.size FROM ingest.events e
     WHERE e.community_id = @community AND e.kind = 1984 AND e.ord >= 0 AND e.channel_id IS NULL
-        AND (e.expires_at IS NULL OR e.expires_at > @now)
+        AND `+access.Unexpired("e", "@now")+`
     ORDER BY e.ord DESC LIMIT @max_scanned
 ), reporter AS MATERIALIZED (
     SELECT k.pubkey,
         coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = k.pubkey),
             k.pubkey) AS member,
-        `+access.Banned("@community", "k.pubkey")+` AS banned
+        `+access.LockedOut("@community", "k.pubkey")+` AS locked_out
     FROM (SELECT DISTINCT pubkey FROM newest) AS k
 ), shared AS (
     SELECT n.created_at, n.id, n.size, row_number() OVER own AS nth, sum(n.size) OVER own AS bytes
     FROM newest n JOIN reporter r ON r.pubkey = n.pubkey
-    WHERE NOT r.banned
+    WHERE NOT r.locked_out
         OR EXISTS (SELECT FROM ingest.report_decisions_by_report_id(@community, n.id))
     WINDOW own AS (PARTITION BY r.member ORDER BY n.created_at DESC, n.id ROWS UNBOUNDED PRECEDING)
 ), chosen AS MATERIALIZED (

@@ -112,8 +112,8 @@ FROM (
     ) AS k
     LEFT JOIN LATERAL (
         SELECT e.size, e.body FROM ingest.events_by_id(@community, k.id) AS e
-        WHERE (e.expires_at IS NULL OR e.expires_at > @now) AND (@kinds::int[] IS NULL OR e.kind = ANY (@kinds::int[]))
-            AND `+access.ReadableEvent+` AND `+access.NotVanished+` AND `+access.InAudience+` OFFSET 0
+        WHERE (@kinds::int[] IS NULL OR e.kind = ANY (@kinds::int[]))
+            AND `+access.ReadableEvent+` AND `+access.VisibleInChannel+` OFFSET 0
     ) AS e ON true
 ) AS k
 ORDER BY `+order, stmt.Uses("replies_root", index))

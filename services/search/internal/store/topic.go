@@ -24,7 +24,7 @@ type Topic struct {
 	Epoch int64
 	// Users holds the facts about each key.
 	Users map[nostr.PubKey]access.User
-	// Lapsed holds the keys that are banned only because a lease has ended.
+	// Lapsed holds the keys that are locked out only because a lease has ended.
 	Lapsed [][]byte
 	// Agents lists the keys that are agents. It is set only for the global topic.
 	Agents []Agent
@@ -159,7 +159,7 @@ type topicAccessRow struct {
 	CommunityVersion uint64
 	Roles            []string
 	Members          []bool
-	Banned           []bool
+	LockedOut        []bool
 	Lapsed           [][]byte
 	Agents           [][]byte
 	ChannelID        int64
@@ -178,10 +178,10 @@ var sqlTopicAccess = stmt.Query[topicAccessArgs, topicAccessRow](`
 SELECT pg_catalog.pg_is_in_recovery() AS standby, (extract(epoch FROM now()) * 1000000)::bigint AS time,
     c.id IS NOT NULL AND c.archived_at IS NULL AS active, coalesce(c.access = 'closed', false) AS closed,
     coalesce(c.access = 'public', false) AS public, coalesce(c.acl_version, 0) AS community_version,
-    ARRAY(SELECT ` + access.RoleOf("c.id", "q.key") + ` FROM unnest(@keys::bytea[]) AS q (key)) AS roles,
+    ARRAY(SELECT ` + access.StoredRole("c.id", "q.key") + ` FROM unnest(@keys::bytea[]) AS q (key)) AS roles,
     ARRAY(SELECT coalesce(c.access = 'closed', false) AND ` + access.Member("c.id", "q.key") + `
         FROM unnest(@keys::bytea[]) AS q (key)) AS members,
-    ARRAY(SELECT ` + access.Banned("c.id", "q.key") + ` FROM unnest(@keys::bytea[]) AS q (key)) AS banned,
+    ARRAY(SELECT ` + access.LockedOut("c.id", "q.key") + ` FROM unnest(@keys::bytea[]) AS q (key)) AS locked_out,
     ARRAY(SELECT q.key FROM unnest(@keys::bytea[]) AS q (key) WHERE ` + access.Lapsed("c.id", "q.key") + `) AS lapsed,
     ARRAY(SELECT a.pubkey || a.owner || boolsend(a.provisional)
         FROM unnest(@keys::bytea[]) AS wanted (key)
@@ -249,7 +249,7 @@ func (s *Store) TopicAccess(
 				t.Users[k] = access.User{Anonymous: true}
 				continue
 			}
-			t.Users[k] = access.User{Role: access.Role(row.Roles[i]), Member: row.Members[i], Banned: row.Banned[i]}
+			t.Users[k] = access.User{Role: access.Role(row.Roles[i]), Member: row.Members[i], LockedOut: row.LockedOut[i]}
 			ch.Members[k] = row.ChannelMembers[i]
 		}
 		for _, a := range row.Agents { // 32-byte agent key, 32-byte owner key, 1-byte provisional flag

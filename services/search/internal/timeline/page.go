@@ -55,11 +55,11 @@ type anchorRow struct {
 var sqlAnchor = stmt.Query[anchorArgs, anchorRow](access.ReaderCTE+`
 SELECT ch.id AS channel_id, anchor.arrived_at, anchor.seq, (
     SELECT e.body FROM ingest.events_by_id(@community, nullif(@thread::bytea, '')) AS e
-    WHERE e.channel_id = ch.id AND `+visible+`) AS root
+    WHERE e.channel_id = ch.id AND `+access.VisibleInChannel+`) AS root
 FROM ingest.channels_by_h(@community, @channel) AS ch
 LEFT JOIN LATERAL (
     SELECT `+arrival+` AS arrived_at, e.seq FROM ingest.events_by_id(@community, nullif(@id::bytea, '')) AS e
-    WHERE e.channel_id = ch.id AND `+visible+`
+    WHERE e.channel_id = ch.id AND `+access.VisibleInChannel+`
     UNION ALL
     SELECT place.arrived_at, place.seq FROM ingest.reply_counts_by_id(@community, nullif(@id, '')) AS place
     WHERE place.channel_id = ch.id AND `+isPlaceholder+`
@@ -110,7 +110,7 @@ SELECT id, arrived_at, omitted, CASE WHEN NOT omitted THEN body END AS body FROM
     CROSS JOIN LATERAL (SELECT e.id, e.channel_id) AS place
     WHERE CASE WHEN e.n > @budget THEN true
         WHEN e.kind IS NULL THEN `+isPlaceholder+`
-        ELSE e.channel_id = @channel_id AND e.kind = ANY (@kinds::integer[]) AND `+visible+` END
+        ELSE e.channel_id = @channel_id AND e.kind = ANY (@kinds::integer[]) AND `+access.VisibleInChannel+` END
     LIMIT @limit
 ) AS page`, stmt.Uses(append(indexes, "replies_root")...))
 }

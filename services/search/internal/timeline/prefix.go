@@ -22,7 +22,7 @@ SELECT e.id FROM (
     SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.id BETWEEN @low AND @high
     ORDER BY e.id LIMIT 16
 ) AS e
-WHERE `+access.VisibleEvent+` AND `+access.Unexpired("e", "@now"), stmt.Uses("events_id"))
+WHERE `+access.VisibleEvent, stmt.Uses("events_id"))
 
 // IDsBetween returns the IDs from low to high, inclusive, that r can read. It examines 16 events, so
 // the range must be narrow. r has one key.

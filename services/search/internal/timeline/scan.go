@@ -17,9 +17,6 @@ import (
 const arrival = `ingest.arrival(e.created_at, e.committed_at, e.imported)`
 
 var (
-	// visible checks everything but the channel.
-	visible = access.Unexpired("e", "@now") + ` AND ` + access.NotVanished + ` AND ` + access.InAudience
-
 	// The kinds of the indexes events_arrival and events_notice_arrival.
 	messageKinds = kindArray(api.MessageKinds()...)
 	noticeKinds  = kindArray(nostr.KindMessageEdit, nostr.KindSystemMessage)
@@ -29,7 +26,7 @@ var (
 	// all of the replies that this examines, the thread stays, because it can have others.
 	isPlaceholder = `CASE WHEN NOT EXISTS (
         SELECT FROM ingest.events_by_id(@community, place.id) AS e WHERE e.channel_id = place.channel_id AND ` +
-		visible + `)
+		access.VisibleInChannel + `)
     THEN (
         SELECT bool_or(` + access.NotVanished + `) OR count(*) = 32 FROM (
             SELECT * FROM ingest.replies e

@@ -60,7 +60,7 @@ var (
 	// afterPosition is true if e is another user's message that follows the position of t. The relay's notice of a
 	// push counts as the pusher's message.
 	afterPosition = isMessage + ` AND e.pubkey <> @user AND (` + arrival + `, e.seq) > (t.arrived_at, t.seq)
-    AND coalesce(` + userTag(commitlog.PusherTag) + ` <> ALL (e.tag_keys), true) AND ` + visible
+    AND coalesce(` + userTag(commitlog.PusherTag) + ` <> ALL (e.tag_keys), true) AND ` + access.VisibleInChannel
 )
 
 // userTag returns the index key of a tag that names the user.
@@ -79,7 +79,7 @@ var unreadFragments = map[string]any{
 	"with_reader": access.ReaderCTE,
 	"admitted":    access.ReaderAdmitted,
 	"readable":    access.ReadableEvent,
-	"visible":     visible,
+	"visible":     access.VisibleInChannel,
 
 	"in_scope":          `(@channels::text[] IS NULL OR e.channel_id = ANY ((SELECT ids FROM scope)::bigint[]))`,
 	"is_message":        isMessage,

@@ -221,8 +221,7 @@ func (s *Store) RemoveHost(ctx context.Context, community tenant.ID, host string
 			return txn.ErrNoCommunity
 		}
 		tx.Audit(audit.HostRemoved, audit.Host(host))
-		tx.RevokeAll() // disconnects the clients that used this host
-		return tx.BumpACL(ctx)
+		return tx.RevokeAll(ctx) // disconnects the clients that used this host
 	})
 	return err
 }

@@ -19,15 +19,15 @@ func (s *Store) PutMember(
 	ctx context.Context, community tenant.ID, pubkey nostr.PubKey, role policy.Role,
 ) (uint64, error) {
 	return s.db.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
-		before, err := tx.Role(ctx, pubkey)
+		before, err := tx.StoredRole(ctx, pubkey)
 		if err != nil {
 			return err
 		}
-		banned, err := tx.IsBanned(ctx, pubkey)
+		barred, err := tx.IsBarred(ctx, pubkey)
 		switch {
 		case err != nil:
 			return err
-		case banned:
+		case barred:
 			return membership.ErrBanned
 		case role == policy.RoleOwner && before != role:
 			if err := s.checkOwnerQuota(ctx, tx, pubkey); err != nil {
@@ -75,7 +75,7 @@ func (s *Store) RemoveMember(
 	ctx context.Context, community tenant.ID, pubkey nostr.PubKey,
 ) (result Removal, err error) {
 	result.ACLVersion, err = s.db.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
-		role, err := tx.Role(ctx, pubkey)
+		role, err := tx.StoredRole(ctx, pubkey)
 		if err != nil {
 			return err
 		}

@@ -81,10 +81,10 @@ func (s *Store) transfer(
 		if err != nil {
 			return err
 		}
-		switch banned, err := tx.IsBanned(ctx, newOwner); {
+		switch barred, err := tx.IsBarred(ctx, newOwner); {
 		case err != nil:
 			return err
-		case banned:
+		case barred:
 			return membership.ErrBanned
 		}
 		if err := s.checkOwnerQuota(ctx, tx, newOwner); err != nil {

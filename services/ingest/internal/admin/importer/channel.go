@@ -198,10 +198,10 @@ func removeChannelMember(ctx context.Context, c *change) error {
 }
 
 func putChannelMember(ctx context.Context, c *change, m channel.Member) error {
-	switch banned, err := c.tx.IsBanned(ctx, c.key); {
+	switch barred, err := c.tx.IsBarred(ctx, c.key); {
 	case err != nil:
 		return err
-	case banned:
+	case barred:
 		return errBannedHere
 	}
 	switch removed, err := c.removedFromCommunity(ctx); {

@@ -116,12 +116,11 @@ func applyAgent(ctx context.Context, c *change) error {
 		return rejection("the agent has another owner here")
 	}
 	c.tx.Audit(audit.AgentAttested, audit.User(c.key).With("owner", nostr.PubKey(owner).String()))
-	c.tx.Revoke(c.key) // it now shares its owner's sanctions
-	return c.tx.BumpACL(ctx)
+	return c.tx.Revoke(ctx, c.key) // it now shares its owner's sanctions
 }
 
 func applySanction(ctx context.Context, c *change) error {
-	role, err := c.tx.Role(ctx, c.key)
+	role, err := c.tx.StoredRole(ctx, c.key)
 	switch {
 	case err != nil:
 		return err
@@ -137,8 +136,8 @@ func applySanction(ctx context.Context, c *change) error {
 
 func applyMember(ctx context.Context, c *change) error {
 	role := policy.Role(c.GetRole())
-	current, roleErr := c.tx.Role(ctx, c.key)
-	banned, err := c.tx.IsBanned(ctx, c.key)
+	current, roleErr := c.tx.StoredRole(ctx, c.key)
+	barred, err := c.tx.IsBarred(ctx, c.key)
 	// The import creates the community with the source's owner, who must follow a transfer at the source.
 	var founderErr error
 	if !c.known && current != "" {
@@ -159,7 +158,7 @@ func applyMember(ctx context.Context, c *change) error {
 		return nil
 	case !slices.Contains([]policy.Role{policy.RoleOwner, policy.RoleAdmin, policy.RoleMember, policy.RoleGuest}, role):
 		return errMalformed
-	case banned:
+	case barred:
 		return errBannedHere
 	case c.known && current == "":
 		return errRemovedHere
@@ -209,7 +208,7 @@ func applyIcon(ctx context.Context, c *change) error {
 
 // removedFromCommunity reports whether the record's key was imported as a member and no longer is one.
 func (c *change) removedFromCommunity(ctx context.Context) (bool, error) {
-	role, err := c.tx.Role(ctx, c.key)
+	role, err := c.tx.StoredRole(ctx, c.key)
 	if err != nil || role != "" {
 		return false, err
 	}

@@ -71,7 +71,7 @@ SELECT h FROM ingest.channels WHERE community_id = $1 AND public.whole_community
 var sqlMemberTags = stmt.Query1[tenant.ID, nostr.Tag](`
 SELECT ARRAY['member', encode(m.pubkey, 'hex'), m.role] FROM ingest.community_members m
 WHERE m.community_id = $1
-    AND NOT `+access.Banned("$1", "m.pubkey")+`
+    AND NOT `+access.LockedOut("$1", "m.pubkey")+`
 UNION ALL
 SELECT ARRAY['banned', encode(pubkey, 'hex'), coalesce(ceil(extract(epoch FROM expires_at))::bigint, 0)::text]
 FROM ingest.banned_pubkeys WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())
@@ -89,7 +89,7 @@ FROM ingest.timeouts WHERE community_id = $1 AND expires_at > now()`,
 var sqlChannelMemberTags = stmt.Query3[tenant.ID, int64, bool, nostr.Tag](`
 SELECT ARRAY['p', encode(m.pubkey, 'hex'), '', m.role] FROM ingest.channel_members m
 WHERE m.community_id = $1 AND m.channel_id = $2
-    AND ($3 OR NOT `+access.Banned("$1", "m.pubkey")+` OR `+access.Lapsed("$1", "m.pubkey")+`)`,
+    AND ($3 OR NOT `+access.LockedOut("$1", "m.pubkey")+` OR `+access.Lapsed("$1", "m.pubkey")+`)`,
 	stmt.Uses("channel_members_pkey"))
 
 var stateKinds = kind.List(func(r kind.Rules) bool { return r.Sender == kind.Relay && r.Class != kind.Regular })

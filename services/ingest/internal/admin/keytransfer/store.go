@@ -24,8 +24,8 @@ import (
 var sqlKeyState = stmt.Query2[tenant.ID, nostr.PubKey, keyState](`
 SELECT i.pubkey IS NOT NULL AS archived, coalesce(i.imported, false) AS imported, i.replaced_by,
     ` + access.OwnerOf("$1", "$2") + ` IS NOT NULL AS agent,
-    CASE WHEN ` + access.HasBan("$1", "$2") + ` THEN '' ELSE ` + access.RoleOf("$1", "$2") + ` END AS role,
-    ` + access.Banned("$1", "$2") + ` AS banned,
+    CASE WHEN ` + access.HasBan("$1", "$2") + ` THEN '' ELSE ` + access.StoredRole("$1", "$2") + ` END AS role,
+    ` + access.LockedOut("$1", "$2") + ` AS locked_out,
     ` + access.Lapsed("$1", "$2") + ` AS lapsed,
     ` + access.Admitted("$1", "$2") + ` AS admitted
 FROM (SELECT) AS one
@@ -67,12 +67,12 @@ func (s *Store) record(ctx context.Context, tx *txn.Tx, action audit.Action, obj
 
 // keyState is what a transfer needs to know about either key.
 type keyState struct {
-	Archived, Imported bool
-	ReplacedBy         []byte // nil unless the key was replaced
-	Agent              bool
-	Role               access.Role
-	Banned, Admitted   bool
-	Lapsed             bool // banned only until the next sign-in
+	Archived, Imported  bool
+	ReplacedBy          []byte // nil unless the key was replaced
+	Agent               bool
+	Role                access.Role
+	LockedOut, Admitted bool
+	Lapsed              bool // locked out only until the next sign-in
 }
 
 func readKey(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (keyState, error) {

@@ -183,7 +183,7 @@ func checkSuccessor(ctx context.Context, tx *txn.Tx, r *request) (policy.Verdict
 		return policy.Verdict{}, err
 	case r.code.PubKey != r.successor, !ownHost, !r.code.ValidAt(time.Unix(tx.Now, 0)):
 		return NoConsent, nil
-	case hasPast, st.Role != "", st.Agent, st.Banned && !st.Lapsed, r.successor == tx.Key.PubKey():
+	case hasPast, st.Role != "", st.Agent, st.LockedOut && !st.Lapsed, r.successor == tx.Key.PubKey():
 		return SuccessorInUse, nil
 	}
 	return policy.Verdict{}, nil
@@ -193,7 +193,7 @@ func checkSuccessor(ctx context.Context, tx *txn.Tx, r *request) (policy.Verdict
 func checkClaimant(ctx context.Context, tx *txn.Tx, user nostr.PubKey) (policy.Verdict, error) {
 	st, err := readKey(ctx, tx, user)
 	isRelay := tx.Key != nil && user == tx.Key.PubKey()
-	if st.Agent || isRelay || st.Banned && !st.Lapsed || !st.Admitted && st.Role == "" {
+	if st.Agent || isRelay || st.LockedOut && !st.Lapsed || !st.Admitted && st.Role == "" {
 		return ClaimantNotMember, err
 	}
 	return policy.Verdict{}, err
@@ -271,7 +271,9 @@ func (s *Store) transfer(
 // dismiss ends what a replaced key still has. That includes its verified addresses, which a thief may
 // have added.
 func dismiss(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
-	tx.Revoke(key)
+	if err := tx.Revoke(ctx, key); err != nil {
+		return err
+	}
 	if err := forgetEmails(ctx, tx, key); err != nil {
 		return err
 	}

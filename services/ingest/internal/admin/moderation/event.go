@@ -34,7 +34,7 @@ type eventTarget struct {
 }
 
 var sqlEventTarget = stmt.Query[targetArgs, eventTarget](access.ReaderCTE + `
-SELECT CASE WHEN ` + access.ModeratedEvent + `
+SELECT CASE WHEN ` + access.ModeratedStoredEvent + `
         AND (` + access.Unexpired("e", "@now") + ` OR b.id IS NOT NULL) THEN e.body END AS body,
     coalesce(c.h, '') AS h, ` + access.Hidden("e") + ` AS hidden, b.id IS NOT NULL AS banned
 FROM (SELECT) AS one
@@ -58,13 +58,14 @@ DELETE FROM ingest.banned_events WHERE community_id = $1 AND id = $2`)
 // sqlExpireRemoval removes the command and the notice that told clients to drop the banned event $2. Only the
 // notice's content names the event. A packed body holds that ID as bytes.
 var sqlExpireRemoval = stmt.Exec2[tenant.ID, nostr.ID](`
-UPDATE ingest.events SET expires_at = 1 WHERE ctid = ANY (ARRAY(
+UPDATE ingest.events SET expires_at = `+access.EraseNow+` WHERE ctid = ANY (ARRAY(
     SELECT (SELECT ctid FROM ingest.events WHERE community_id = $1 AND seq = t.seq) FROM ingest.event_tags t
     WHERE t.key = ingest.index_key($1, 'e', ingest.tag_key($2)) AND t.community_id = $1 AND t.kind = 9005
     UNION ALL
     SELECT (SELECT n.ctid FROM ingest.events n
         WHERE n.community_id = $1 AND n.channel_id = e.channel_id AND nullif(n.kind, 9) = 40099
-            AND n.ord >= floor(extract(epoch FROM b.decided_at))::bigint << 30 AND n.expires_at IS DISTINCT FROM 1
+            AND n.ord >= floor(extract(epoch FROM b.decided_at))::bigint << 30
+            AND n.expires_at IS DISTINCT FROM `+access.EraseNow+`
             AND position(convert_to('"target_event_id\":\"', 'UTF8') || '\x00'::bytea || e.id IN n.body) > 0
         ORDER BY n.ord LIMIT 1)
     FROM ingest.events_by_id($1, $2) AS e CROSS JOIN ingest.banned_events_by_id($1, $2) AS b))`,

@@ -168,14 +168,14 @@ func AllowPubKey(pubkey nostr.PubKey) Change {
 			if err := asError(unbanAsModerator(ctx, tx.Tx, pubkey)); err != nil {
 				return err
 			}
-			role, err := tx.Role(ctx, pubkey)
+			role, err := tx.StoredRole(ctx, pubkey)
 			if err != nil || role != "" {
 				return err
 			}
-			switch banned, err := tx.IsBanned(ctx, pubkey); {
+			switch barred, err := tx.IsBarred(ctx, pubkey); {
 			case err != nil:
 				return err
-			case banned:
+			case barred:
 				return &txn.RejectedError{Verdict: OwnerBanned}
 			}
 			return membership.Admit(ctx, tx.Tx, pubkey, policy.RoleMember)
@@ -250,7 +250,7 @@ func BlockNetwork(network netip.Prefix) Change {
 			if namesOwners && isWide(network) {
 				return errWideNetwork
 			}
-			tx.RevokeNetwork(network)
+			tx.RecheckNetwork(network)
 			return tx.Run(ctx, "block network", sqlBlockNetwork(blockNetworkArgs{
 				Community: tx.Community, Network: network, Reason: tx.reason, Actor: tx.Actor,
 			}))

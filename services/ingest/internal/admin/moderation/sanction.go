@@ -181,9 +181,6 @@ func ban(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	if earlier.Banned {
 		return nil
 	}
-	if err := tx.BumpACL(ctx, s.Target); err != nil {
-		return err
-	}
 	return membership.Relist(ctx, tx, s.Target)
 }
 

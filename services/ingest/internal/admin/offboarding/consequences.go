@@ -41,7 +41,7 @@ func nameOf(community, key string) string {
 }
 
 var sqlDescribe = stmt.Query2[tenant.ID, nostr.PubKey, api.OffboardedKey](`
-SELECT $2::bytea AS pubkey, `+nameOf("$1", "$2")+` AS name, `+access.RoleOf("$1", "$2")+` AS role`,
+SELECT $2::bytea AS pubkey, `+nameOf("$1", "$2")+` AS name, `+access.StoredRole("$1", "$2")+` AS role`,
 	stmt.Uses("names_pkey"))
 
 // sqlAdmitted includes the keys whose ban is temporary.

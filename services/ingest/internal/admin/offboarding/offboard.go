@@ -30,7 +30,7 @@ func Offboard(ctx context.Context, tx *txn.Tx, key nostr.PubKey, reason string, 
 	if err != nil {
 		return err
 	}
-	role, err := tx.Role(ctx, key)
+	role, err := tx.StoredRole(ctx, key)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func Leave(ctx context.Context, tx *txn.Tx, reason string) error {
 	case !errors.Is(err, account.ErrNotFound):
 		return err
 	}
-	role, err := tx.Role(ctx, key)
+	role, err := tx.StoredRole(ctx, key)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,9 @@ func Leave(ctx context.Context, tx *txn.Tx, reason string) error {
 		return err
 	}
 	tx.Audit(audit.UserOffboarded, audit.User(key).With("role", string(role)))
-	tx.Revoke(key)
+	if err := tx.Revoke(ctx, key); err != nil {
+		return err
+	}
 	if err := membership.Remove(ctx, tx, key); err != nil {
 		return err
 	}

@@ -74,13 +74,13 @@ func handOver(ctx context.Context, tx *txn.Tx, old, key nostr.PubKey) (removed n
 	if err != nil || role == "" {
 		return removed, err
 	}
-	switch banned, err := tx.IsBanned(ctx, key); {
+	switch barred, err := tx.IsBarred(ctx, key); {
 	case err != nil:
 		return removed, err
-	case banned:
+	case barred:
 		return removed, errBannedOperatorKey
 	}
-	before, err := tx.Role(ctx, key)
+	before, err := tx.StoredRole(ctx, key)
 	if err != nil {
 		return removed, err
 	}
@@ -90,7 +90,7 @@ func handOver(ctx context.Context, tx *txn.Tx, old, key nostr.PubKey) (removed n
 	if err := membership.Inherit(ctx, tx, old, key); err != nil {
 		return removed, err
 	}
-	after, err := tx.Role(ctx, key)
+	after, err := tx.StoredRole(ctx, key)
 	if err != nil {
 		return removed, err
 	}

@@ -56,7 +56,7 @@ type describeRow struct {
 var sqlDescribe = stmt.Query[describeArgs, describeRow](`
 SELECT coalesce((SELECT name FROM ingest.shown_names WHERE community_id = @community AND pubkey = @current), '')
         AS name,
-    `+access.RoleOf("@community", "@current")+` AS role,
+    `+access.StoredRole("@community", "@current")+` AS role,
     (SELECT count(*) FROM (
         SELECT FROM unnest(@keys::bytea[]) AS k (pubkey) CROSS JOIN LATERAL (
             SELECT FROM ingest.events e
@@ -166,10 +166,10 @@ func authorizeDeletion(ctx context.Context, tx *txn.Tx, session string, hasEarli
 	}
 	// The gateway has checked this too, but before the lock. A thief whose key has just been replaced must not
 	// erase the person who now has its history.
-	switch banned, err := tx.IsBanned(ctx, tx.Actor); {
+	switch barred, err := tx.IsBarred(ctx, tx.Actor); {
 	case err != nil:
 		return err
-	case banned:
+	case barred:
 		return policy.Banned.Fault(nil)
 	case role == access.RoleOwner:
 		return errOwner
@@ -202,7 +202,7 @@ func checkProof(ctx context.Context, tx *txn.Tx, session string, hasEarlierKeys 
 
 // erase starts to delete the data of an offboarded person, whose current key is keys[0]. It is idempotent.
 func (s *Server) erase(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) error {
-	role, err := tx.Role(ctx, keys[0])
+	role, err := tx.StoredRole(ctx, keys[0])
 	if err != nil {
 		return err
 	}

@@ -86,8 +86,7 @@ func applyEffects(ctx context.Context, tx *txn.Tx, changed *api.Settings) error 
 		return nil
 	}
 	// Gateways must see these immediately.
-	tx.RevokeAll()
-	return tx.BumpACL(ctx)
+	return tx.RevokeAll(ctx)
 }
 
 // HasMembers reports whether someone could use the community if it were closed.

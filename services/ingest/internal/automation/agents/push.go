@@ -32,8 +32,8 @@ var (
 	sqlRepositories = stmt.Query[repositoriesArgs, api.TurnRepository](`
 SELECT owner, name, channel, substr(head, length('refs/heads/') + 1) AS default_branch, has_branch,
     (r.owner IN (@owner, @asker) OR `+access.Moderator("@community", "r.owner")+`
-        OR `+access.ModeratorRole(access.ChannelRole("@community", "r.channel_id", "r.owner"))+`
-            AND NOT `+access.Barred("@community", "r.owner")+`) IS TRUE AS trusted,
+        OR `+access.ModeratorRole(access.ActiveChannelRole("@community", "r.channel_id", "r.owner"))+`)
+        IS TRUE AS trusted,
     (`+access.MayPush("@community", "r.channel_id", "@asker")+`
         AND `+access.MayPush("@community", "r.channel_id", "@agent")+`) IS TRUE AS may_push
 FROM media.turn_repositories r WHERE community_id = @community AND turn = @turn

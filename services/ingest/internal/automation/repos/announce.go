@@ -29,7 +29,7 @@ type checkRow struct {
 }
 
 var sqlCheck = stmt.Query3[tenant.ID, nostr.PubKey, string, checkRow](`
-	SELECT ch.id, `+access.ChannelRole("$1", "ch.id", "$2")+` AS role, ch.archived_at IS NOT NULL AS archived,
+	SELECT ch.id, `+access.StoredChannelRole("$1", "ch.id", "$2")+` AS role, ch.archived_at IS NOT NULL AS archived,
 	    (SELECT count(*) FROM media.repositories WHERE community_id = $1 AND owner = $2) AS owned
 	FROM ingest.channels ch
 	WHERE ch.community_id = $1 AND ch.h = $3`, stmt.Uses("repositories_owner"))
@@ -47,7 +47,8 @@ type saveArgs struct {
 // An adoption expires the previous owner's announcement, so that clients list the repository once.
 var sqlSave = stmt.Exec[saveArgs](`
 	WITH expired AS (
-	    UPDATE ingest.events SET expires_at = 1 WHERE community_id = @community AND pubkey <> @actor AND id = (
+	    UPDATE ingest.events SET expires_at = ` + access.EraseNow + `
+    WHERE community_id = @community AND pubkey <> @actor AND id = (
 	        SELECT r.announcement FROM media.repositories r WHERE r.community_id = @community AND r.name = @name))
 	INSERT INTO media.repositories AS r
 	    (community_id, name, owner, pusher, channel_id, announcement, rules, default_branch)

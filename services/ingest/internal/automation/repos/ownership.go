@@ -28,12 +28,13 @@ type accessRow struct {
 // sqlAccess uses primary keys only. A community admin counts only if they can read the channel, or it was erased.
 var sqlAccess = stmt.Query3[tenant.ID, string, nostr.PubKey, accessRow](`
 SELECT coalesce(ch.h, '') AS channel,
-    CASE WHEN ` + access.Guest("$1", "$3") + ` THEN '' ELSE ` + access.ChannelRole("$1", "r.channel_id", "$3") + ` END
+    CASE WHEN ` + access.Guest("$1", "$3") + ` THEN ''
+        ELSE ` + access.StoredChannelRole("$1", "r.channel_id", "$3") + ` END
         AS role,
     r.owner = $3 AS owner,
     ` + access.Moderator("$1", "$3") + ` AND (ch.id IS NULL OR ` + access.SeesChannel("$1", "ch", "$3") + `)
         AS community_admin,
-    ` + access.ChannelRole("$1", "r.channel_id", "r.owner") + ` NOT IN ('', 'guest')
+    ` + access.StoredChannelRole("$1", "r.channel_id", "r.owner") + ` NOT IN ('', 'guest')
     AND NOT ` + access.Guest("$1", "r.owner") + `
     AND NOT ` + access.Barred("$1", "r.owner") + ` AS owner_active
 FROM media.repositories r

@@ -57,7 +57,7 @@ ORDER BY owner <> @pubkey LIMIT 1`, stmt.Uses("definitions_id"))
 // sqlExpirePredecessors expires the workflows with ID $2 of the keys that user $3 has replaced. Their
 // secrets and runs are not inherited, because a thief may have had the key.
 var sqlExpirePredecessors = stmt.Exec3[tenant.ID, uuid.UUID, nostr.PubKey](`
-UPDATE ingest.events SET expires_at = 1 WHERE ctid = ANY (ARRAY(
+UPDATE ingest.events SET expires_at = `+access.EraseNow+` WHERE ctid = ANY (ARRAY(
     SELECT (SELECT ctid FROM ingest.events WHERE community_id = $1 AND id = d.version)
     FROM workflow.definitions d WHERE d.id = $2 AND d.community_id = $1
         AND d.owner <> $3 AND `+access.CurrentKey("$1", "d.owner")+` = $3))`, stmt.Uses("definitions_id"))

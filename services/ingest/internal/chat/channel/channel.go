@@ -45,7 +45,7 @@ type rolesRow struct {
 	OwnsOwner     bool
 	OwnsTarget    bool
 	CommunityRole access.Role
-	Banned        bool
+	Barred        bool
 	StandsIn      bool
 }
 
@@ -53,18 +53,18 @@ type rolesRow struct {
 // one of the actor's agents owns the channel, whether the target is the actor's agent, and the actor's
 // community role.
 var sqlRoles = stmt.Query[rolesArgs, rolesRow](`
-SELECT `+access.ChannelRole("@community", "@channel_id", "@actor")+` AS actor_role,
-    `+access.ChannelRole("@community", "@channel_id", "@target")+` AS target_role,
+SELECT `+access.StoredChannelRole("@community", "@channel_id", "@actor")+` AS actor_role,
+    `+access.StoredChannelRole("@community", "@channel_id", "@target")+` AS target_role,
     (SELECT count(*) `+ownersOf("@channel_id")+`) AS owners,
     coalesce((SELECT member_count FROM ingest.channels WHERE community_id = @community AND id = @channel_id),
         (SELECT count(*) `+membersOf("@channel_id")+`)) AS members,
     EXISTS (SELECT FROM ingest.agents a WHERE a.owner = @actor AND a.community_id = @community AND NOT a.provisional
-        AND `+access.ChannelRole("@community", "@channel_id", "a.pubkey")+` = 'owner'
+        AND `+access.StoredChannelRole("@community", "@channel_id", "a.pubkey")+` = 'owner'
         AND NOT `+access.Barred("@community", "a.pubkey")+`)
         AND NOT `+access.Guest("@community", "@actor")+` AS owns_owner,
     `+access.Owns("@community", "@actor", "@target")+` AS owns_target,
-    `+access.RoleOf("@community", "@actor")+` AS community_role,
-    `+access.Barred("@community", "@actor")+` AS banned,
+    `+access.StoredRole("@community", "@actor")+` AS community_role,
+    `+access.Barred("@community", "@actor")+` AS barred,
     (SELECT `+access.StandsIn("@community", "ch", "@actor")+`
         FROM ingest.channels_by_id(@community, @channel_id) AS ch) IS TRUE AS stands_in`,
 	stmt.Uses("agents_owner", "channel_members_order"))
@@ -167,7 +167,7 @@ func loadAs(ctx context.Context, tx *txn.Tx, h string, actor, target nostr.PubKe
 	var row rolesRow
 	args := rolesArgs{Community: tx.Community, ChannelID: ch.ID, Actor: actor, Target: target}
 	err = sqlRoles(args).Scan(ctx, tx.Conn, &row)
-	if !row.Banned {
+	if !row.Barred {
 		ch.ActorRole = row.ActorRole
 		ch.actor.Role = row.CommunityRole
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -46,7 +47,8 @@ WHERE community_id = $1 AND h = $2 AND num_nulls(deleted_at) = 0 RETURNING id`)
 
 // sqlExpireDeletion removes the command that deleted a channel, which clients and imports would still obey.
 var sqlExpireDeletion = stmt.Exec2[tenant.ID, int64](`
-UPDATE ingest.events SET expires_at = 1 WHERE community_id = $1 AND channel_id = $2 AND nullif(kind, 9) = 9008`,
+UPDATE ingest.events SET expires_at = `+access.EraseNow+`
+WHERE community_id = $1 AND channel_id = $2 AND nullif(kind, 9) = 9008`,
 	stmt.Uses("events_channel_kind"))
 
 // sqlDropChannel leaves the channel's events to Store.SweepDeleted. If $3 is true, they are due at once.

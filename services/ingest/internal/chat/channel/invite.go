@@ -45,7 +45,7 @@ SELECT i.expires_at > now() FROM ingest.channel_invites i
 JOIN ingest.channel_members_by_key(i.community_id, i.channel_id, i.created_by) AS m ON m.role IN ('owner', 'admin')
 WHERE i.community_id = $1 AND i.channel_id = $2 AND i.code_hash = $3
     AND NOT workflow.is_revoked(i.community_id, i.made_by)
-    AND NOT ` + access.Banned("$1", "i.created_by") + `
+    AND NOT ` + access.LockedOut("$1", "i.created_by") + `
     AND NOT ` + access.Guest("$1", "i.created_by"))
 
 var sqlEndCodes = stmt.Exec2[tenant.ID, nostr.PubKey](`

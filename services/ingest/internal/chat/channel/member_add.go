@@ -258,15 +258,15 @@ func authorizePuts(
 				return nil, v, err
 			}
 		}
-		banned := false
+		barred := false
 		if ch.TargetRole != "" && !p.demotes(ch) {
-			if banned, err = tx.IsBanned(ctx, p.Target); err != nil {
+			if barred, err = tx.IsBarred(ctx, p.Target); err != nil {
 				return nil, v, err
 			}
 		}
 		switch v = p.Authorize(ch); {
 		case !v.Accepted():
-		case banned:
+		case barred:
 			v = noAccess
 		case !p.changes(ch):
 			continue

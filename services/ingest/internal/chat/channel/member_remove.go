@@ -75,7 +75,7 @@ func protectBannedOwner(ctx context.Context, tx *txn.Tx, ch *Channel, target nos
 	if ch.TargetRole != RoleOwner {
 		return policy.Verdict{}, nil
 	}
-	if banned, err := tx.IsBanned(ctx, target); err != nil || !banned {
+	if barred, err := tx.IsBarred(ctx, target); err != nil || !barred {
 		return policy.Verdict{}, err
 	}
 	return policy.Restricted("an owner keeps their role while they are banned or deactivated"), nil

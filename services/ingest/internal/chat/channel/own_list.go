@@ -21,7 +21,7 @@ type ownRoleRow struct {
 }
 
 var sqlOwnRole = stmt.Query3[tenant.ID, int64, nostr.PubKey, ownRoleRow](`
-SELECT CASE WHEN ` + access.Barred("$1", "$3") + ` THEN '' ELSE ` + access.ChannelRole("$1", "$2", "$3") + ` END
+SELECT ` + access.ActiveChannelRole("$1", "$2", "$3") + `
         AS role,
     coalesce((SELECT member_count FROM ingest.channels WHERE community_id = $1 AND id = $2), 0) AS members`)
 

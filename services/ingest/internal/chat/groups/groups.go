@@ -68,7 +68,7 @@ var sqlAddMembers = stmt.Query[addMembersArgs, nostr.PubKey](`
 INSERT INTO ingest.group_members (community_id, handle, pubkey, added_by)
 SELECT @community, @handle, q.pubkey, coalesce(` + access.OwnerOf("@community", "@moderator") + `, @moderator)
 FROM unnest(@keys::bytea[]) AS q (pubkey)
-WHERE ` + access.RoleOf("@community", "q.pubkey") + ` <> ''
+WHERE ` + access.StoredRole("@community", "q.pubkey") + ` <> ''
 LIMIT @limit
 ON CONFLICT DO NOTHING
 RETURNING pubkey`)

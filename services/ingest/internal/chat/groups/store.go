@@ -60,7 +60,7 @@ SELECT ARRAY(SELECT ch.h FROM ingest.group_channels l
 // sqlIneligible returns one of users $2 who is an agent, banned or not a member.
 var sqlIneligible = stmt.Query2[tenant.ID, []nostr.PubKey, nostr.PubKey](`
 SELECT q.pubkey FROM unnest($2::bytea[]) AS q (pubkey)
-WHERE ` + access.RoleOf("$1", "q.pubkey") + ` = '' OR ` + access.OwnerOf("$1", "q.pubkey") + ` IS NOT NULL
+WHERE ` + access.StoredRole("$1", "q.pubkey") + ` = '' OR ` + access.OwnerOf("$1", "q.pubkey") + ` IS NOT NULL
     OR ` + access.HasBan("$1", "q.pubkey") + ` LIMIT 1`)
 
 var (
@@ -103,7 +103,7 @@ func listGroups(ctx context.Context, r txn.Reader, handle, channel string) ([]ap
 func (s *Store) Get(ctx context.Context, c httpapi.Caller, in api.GroupRef) (d api.GroupDetails, err error) {
 	handle := in.Handle
 	err = s.DB.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
-		if role, err := r.Role(ctx, r.Actor); err != nil || role == policy.RoleGuest {
+		if role, err := r.StoredRole(ctx, r.Actor); err != nil || role == policy.RoleGuest {
 			return cmp.Or[error](err, errGuest)
 		}
 		list, err := listGroups(ctx, r, handle, "")

@@ -117,7 +117,7 @@ func entitled(key string) string {
         SELECT FROM ingest.channel_members bot
         WHERE bot.community_id = @community AND bot.channel_id = r.channel_id AND bot.pubkey = ` + key + `
             AND bot.role = 'bot' AND ` + posts("bot.added_by") + `
-            AND ` + access.ChannelRole("@community", "p.id", "bot.added_by") + ` <> 'guest'))`
+            AND ` + access.StoredChannelRole("@community", "p.id", "bot.added_by") + ` <> 'guest'))`
 }
 
 // speaks is like entitled, but is false during a timeout.

@@ -31,7 +31,7 @@ type attestationStateRow struct {
 	ACLVersion    int64
 	Closed        bool
 	AdmitsAgents  bool
-	Banned        bool
+	LockedOut     bool
 	Role          access.Role
 	Owner         []byte
 	Covered       *bool
@@ -48,9 +48,9 @@ type attestationStateRow struct {
 // Counts the owner's unrevoked agents up to @limit.
 var sqlAttestationState = stmt.Query[attestationStateArgs, attestationStateRow](`
 SELECT c.acl_version, c.access = 'closed' AS closed, c.agents = 'admit' AS admits_agents,
-    `+access.Banned("c.id", "@agent")+` AND NOT coalesce(known.suspended AND known.owner = @owner, false)
-        OR `+access.Banned("c.id", "@owner")+` AS banned,
-    `+access.RoleOf("c.id", "@owner")+` AS role,
+    `+access.LockedOut("c.id", "@agent")+` AND NOT coalesce(known.suspended AND known.owner = @owner, false)
+        OR `+access.LockedOut("c.id", "@owner")+` AS locked_out,
+    `+access.StoredRole("c.id", "@owner")+` AS role,
     known.owner, known.owner = @owner AND (known.until IS NULL OR coalesce(known.until >= @until, false)) AS covered,
     EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = @owner)
         OR EXISTS (SELECT FROM ingest.agents a WHERE a.owner = @agent AND a.community_id = c.id) AS nested,
@@ -61,7 +61,7 @@ SELECT c.acl_version, c.access = 'closed' AS closed, c.agents = 'admit' AS admit
     coalesce(known.provisional, false) AS provisional,
     EXISTS (SELECT FROM ingest.revoked_agents r
         WHERE r.community_id = c.id AND r.owner = @owner AND r.pubkey = @agent) AS revoked,
-    `+access.RoleOf("c.id", "@agent")+` <> '' AS agent_is_member,
+    `+access.StoredRole("c.id", "@agent")+` <> '' AS agent_is_member,
     coalesce(known.suspended, false) AS suspended,
     EXISTS (SELECT FROM ingest.people p WHERE p.community_id = c.id AND p.pubkey = @agent) AS has_account
 FROM ingest.communities c
@@ -147,7 +147,7 @@ type Attestation struct {
 type attestationState struct {
 	version              uint64        // the community's ACL version
 	closed, admitsAgents bool          // community settings
-	banned               bool          // the agent or the owner is banned
+	lockedOut            bool          // the agent or the owner is locked out
 	role                 access.Role   // the owner's role
 	nested               bool          // the owner is an agent, or the agent owns agents
 	owner                *nostr.PubKey // the agent's recorded owner, if any
@@ -168,7 +168,7 @@ func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, ma
 	row, err := sqlAttestationState(args).One(ctx, conn)
 	st.closed = row.Closed
 	st.admitsAgents = row.AdmitsAgents
-	st.banned = row.Banned
+	st.lockedOut = row.LockedOut
 	st.role = row.Role
 	st.nested = row.Nested
 	st.agents = row.Agents
@@ -197,7 +197,7 @@ func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, ma
 // check returns the reason to reject a, or nil.
 func (st *attestationState) check(a Attestation, maxAgents int) error {
 	switch {
-	case st.banned, st.suspended && a.Provisional:
+	case st.lockedOut, st.suspended && a.Provisional:
 		return ErrBanned
 	case st.closed && st.role == "":
 		return ErrNotMember
@@ -268,7 +268,7 @@ func attest(ctx context.Context, tx *txn.Tx, a Attestation, maxAgents int) error
 		return err
 	}
 	if st.suspended { // the suspension may have concealed a ban
-		if banned, err := tx.IsBanned(ctx, a.Agent); err != nil || banned {
+		if barred, err := tx.IsBarred(ctx, a.Agent); err != nil || barred {
 			return cmp.Or(err, ErrBanned)
 		}
 	}
@@ -327,10 +327,7 @@ func (s *Store) ExpireAttestations(ctx context.Context, limit int) (int, error) 
 			if err != nil || len(expired) == 0 || !tx.CommunityState().Closed {
 				return err
 			}
-			for _, agent := range expired {
-				tx.Revoke(agent)
-			}
-			return tx.BumpACL(ctx, expired...)
+			return tx.Revoke(ctx, expired...)
 		}); err != nil && !errors.Is(err, txn.ErrNoCommunity) {
 			failures = errors.Join(failures, fmt.Errorf("expire attestations: %w", err))
 		}

@@ -50,7 +50,7 @@ func AuthorizeRevocation(ctx context.Context, r txn.Reader, key nostr.PubKey) (o
 	if err != nil {
 		return false, policy.Verdict{}, fmt.Errorf("read revoked agents: %w", err)
 	}
-	role, err := r.Role(ctx, key)
+	role, err := r.StoredRole(ctx, key)
 	switch {
 	case err != nil:
 		return false, policy.Verdict{}, err

@@ -68,7 +68,7 @@ func Assign(ctx context.Context, tx *txn.Tx, key nostr.PubKey, role policy.Role)
 		return v, nil
 	}
 	if !isDemotion(target, role) {
-		if banned, err := tx.IsBanned(ctx, key); err != nil || banned {
+		if barred, err := tx.IsBarred(ctx, key); err != nil || barred {
 			return TargetBanned, err
 		}
 	}
@@ -119,11 +119,11 @@ func addMember(ctx context.Context, tx *txn.Tx, a *AddMember) (policy.Verdict, e
 	if v := a.authorize(actor); !v.Accepted() {
 		return v, nil
 	}
-	if banned, err := tx.IsBanned(ctx, a.Target); err != nil || banned {
+	if barred, err := tx.IsBarred(ctx, a.Target); err != nil || barred {
 		return TargetBanned, err
 	}
 	entry := modlog.Entry{Action: modlog.Allow, PubKey: a.Target[:], Subject: string(a.Role)}
-	switch target, err := tx.Role(ctx, a.Target); {
+	switch target, err := tx.StoredRole(ctx, a.Target); {
 	case err != nil:
 		return policy.Verdict{}, err
 	case target != "" && target != a.Role && tx.Event.Tags.Count("role") > 0:
@@ -237,7 +237,7 @@ func changeRole(ctx context.Context, tx *txn.Tx, r *ChangeRole) (policy.Verdict,
 		return v, nil
 	}
 	if !isDemotion(target, r.Role) {
-		if banned, err := tx.IsBanned(ctx, r.Target); err != nil || banned {
+		if barred, err := tx.IsBarred(ctx, r.Target); err != nil || barred {
 			return TargetBanned, err
 		}
 	}

@@ -48,18 +48,18 @@ VALUES (@community, @code_hash, @role, @actor, now() + make_interval(secs => @tt
 RETURNING expires_at`)
 
 type checkClaimRow struct {
-	Banned  bool
-	Current policy.Role
-	Granted policy.Role
-	Expired bool
-	UsedUp  bool
+	LockedOut bool
+	Current   policy.Role
+	Granted   policy.Role
+	Expired   bool
+	UsedUp    bool
 }
 
 // sqlCheckClaim always returns one row, even for an unknown code. A code is valid only while its creator
 // is a moderator and is not banned. Owner invites come from an operator and have no creator.
 var sqlCheckClaim = stmt.Query3[tenant.ID, nostr.PubKey, []byte, checkClaimRow](`
-SELECT ` + access.Banned("$1", "$2") + ` AS banned,
-    ` + access.RoleOf("$1", "$2") + ` AS current,
+SELECT ` + access.LockedOut("$1", "$2") + ` AS locked_out,
+    ` + access.StoredRole("$1", "$2") + ` AS current,
     coalesce(i.role, '') AS granted, coalesce(i.expires_at <= now(), false) AS expired, coalesce(i.uses >= i.max_uses,
         false) AS used_up
 FROM (SELECT) AS one
@@ -249,7 +249,7 @@ func (s *Store) checkClaim(ctx context.Context, r txn.Reader, code, receipt stri
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("look up invite: %w", err)
-	case row.Banned:
+	case row.LockedOut:
 		return "", ErrBanned
 	case row.Current != "" && !promotes:
 		return row.Current, ErrAlreadyMember

@@ -60,11 +60,11 @@ WHERE id = $1 AND (members_due_at IS NOT NULL OR last_listed IS DISTINCT FROM $2
 type entryRow struct {
 	Role     policy.Role
 	Position []byte
-	Banned   bool
+	HasBan   bool
 }
 
 var sqlEntry = stmt.Query2[tenant.ID, nostr.PubKey, entryRow](`
-SELECT role, ` + position + ` AS position, ` + access.HasBan("$1", "$2") + ` AS banned
+SELECT role, ` + position + ` AS position, ` + access.HasBan("$1", "$2") + ` AS has_ban
 FROM ingest.community_members_by_pubkey($1, $2)`)
 
 const (
@@ -101,7 +101,7 @@ func Relist(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error {
 		return nil
 	case err != nil:
 		return fmt.Errorf("read member: %w", err)
-	case entry.Banned:
+	case entry.HasBan:
 		emitRemoved(tx, user)
 	default:
 		emitAdded(tx, user, entry.Role)

@@ -60,7 +60,7 @@ INSERT INTO ingest.admissions (community_id, sponsor, pubkey) VALUES ($1, ` + de
 
 // A key keeps its role while its lease has ended, and while it is banned.
 var sqlModerates = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
-SELECT ` + access.ModeratorRole(access.RoleOf("$1", "$2")) + ` AND NOT ` + access.Banned("$1", "$2"))
+SELECT ` + access.ModeratorRole(access.StoredRole("$1", "$2")) + ` AND NOT ` + access.LockedOut("$1", "$2"))
 
 // sqlAdmittedBy returns the owner through whom a non-member agent has access.
 var sqlAdmittedBy = stmt.Query2[tenant.ID, nostr.PubKey, []byte](`
@@ -109,7 +109,7 @@ func Roles(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (actor, target pol
 	if actor, err = tx.ActiveRole(ctx, tx.Actor); err != nil {
 		return "", "", err
 	}
-	target, err = tx.Role(ctx, key)
+	target, err = tx.StoredRole(ctx, key)
 	return actor, target, err
 }
 
@@ -126,7 +126,7 @@ func Put(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Role)
 // Admit is like Put, and also adds a newcomer or a promoted guest to the default channels. Imports and key
 // replacements use Put, because they bring their own channels.
 func Admit(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Role) error {
-	before, err := tx.Role(ctx, pubkey)
+	before, err := tx.StoredRole(ctx, pubkey)
 	if err != nil {
 		return err
 	}
@@ -182,8 +182,8 @@ func dismissAgents(ctx context.Context, tx *txn.Tx, guest nostr.PubKey) error {
 	if err != nil || len(dependent) == 0 {
 		return err
 	}
-	for _, agent := range dependent {
-		tx.Revoke(agent)
+	if err := tx.Revoke(ctx, dependent...); err != nil {
+		return err
 	}
 	return channel.DismissAgents(ctx, tx, dependent)
 }
@@ -204,8 +204,8 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	if err := delegation.Revoke(ctx, tx, append(dependent, pubkey)...); err != nil {
 		return err
 	}
-	for _, agent := range agents {
-		tx.Revoke(agent)
+	if err := tx.Revoke(ctx, agents...); err != nil {
+		return err
 	}
 	if err := tx.Run(ctx, "remember role", sqlRememberRole(tx.Community, pubkey)); err != nil {
 		return err
@@ -231,13 +231,13 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	return tx.BumpACL(ctx, pubkey)
 }
 
-// RevokeWithAgents makes gateways revalidate the connections of a user and of the user's agents.
+// RevokeWithAgents calls tx.Revoke for a user and for the user's agents.
 func RevokeWithAgents(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error {
 	agents, _, err := agentsOf(ctx, tx, user)
-	for _, key := range append(agents, user) {
-		tx.Revoke(key)
+	if err != nil {
+		return err
 	}
-	return err
+	return tx.Revoke(ctx, append(agents, user)...)
 }
 
 // RevokeDelegations revokes the delegations of a user and of all of the user's agents. Unlike Remove, it
@@ -264,7 +264,9 @@ func Kick(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) (admittedBy *nos
 	if err := Remove(ctx, tx, pubkey); err != nil || !tx.CommunityState().Closed {
 		return nil, err
 	}
-	tx.Revoke(pubkey)
+	if err := tx.Revoke(ctx, pubkey); err != nil {
+		return nil, err
+	}
 	var owner []byte
 	switch err := sqlAdmittedBy(tx.Community, pubkey).Scan(ctx, tx.Conn, &owner); {
 	case errors.Is(err, pgx.ErrNoRows):

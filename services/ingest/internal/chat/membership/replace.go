@@ -33,11 +33,11 @@ var roleOrder = []policy.Role{"", policy.RoleGuest, policy.RoleMember, policy.Ro
 // Inherit gives successor the role of old, unless its own is higher, and the agents of old. A thief
 // may have attested any of them, so each is suspended until successor attests it.
 func Inherit(ctx context.Context, tx *txn.Tx, old, successor nostr.PubKey) error {
-	role, err := tx.Role(ctx, old)
+	role, err := tx.StoredRole(ctx, old)
 	if err != nil {
 		return err
 	}
-	own, err := tx.Role(ctx, successor)
+	own, err := tx.StoredRole(ctx, successor)
 	if err != nil {
 		return err
 	}
@@ -51,10 +51,9 @@ func Inherit(ctx context.Context, tx *txn.Tx, old, successor nostr.PubKey) error
 		return fmt.Errorf("move agents: %w", err)
 	}
 	for _, agent := range agents {
-		tx.Revoke(agent)
 		if err := deleteInvitesBy(ctx, tx, agent); err != nil {
 			return err
 		}
 	}
-	return nil
+	return tx.Revoke(ctx, agents...)
 }

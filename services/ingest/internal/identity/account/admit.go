@@ -289,7 +289,7 @@ func (s *Store) useEscrow(ctx context.Context, tx *txn.Tx, provider Provider, p 
 		_, err := s.openKey(*p) // a session is useless if the escrow secret is wrong
 		return err
 	case !p.PubKey.IsZero():
-		if banned, err := tx.IsBanned(ctx, p.PubKey); err != nil || banned { // an erasure has deleted the key in escrow
+		if barred, err := tx.IsBarred(ctx, p.PubKey); err != nil || barred { // an erasure has deleted the key in escrow
 			return cmp.Or(err, error(errBanned))
 		}
 		// The lease is not renewed either. An admin may have rebound the account to someone else's key.
@@ -342,8 +342,8 @@ func detach(ctx context.Context, tx *txn.Tx, key nostr.PubKey, issuer string) er
 
 // startSession stores p's key and the tokens of l, unless the key is banned.
 func (s *Store) startSession(ctx context.Context, tx *txn.Tx, p Person, l Login) error {
-	banned, err := tx.IsBanned(ctx, p.PubKey)
-	if err != nil || banned {
+	barred, err := tx.IsBarred(ctx, p.PubKey)
+	if err != nil || barred {
 		return cmp.Or(err, error(errBanned))
 	}
 	var token []byte

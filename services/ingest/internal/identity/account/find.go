@@ -32,7 +32,7 @@ JOIN ingest.communities_by_id(i.community_id) AS c ON c.archived_at IS NULL
 WHERE i.owner_groups || i.owner_emails <> '{}'
     AND NOT EXISTS (SELECT FROM ingest.community_members m
         WHERE m.community_id = i.community_id AND m.role = 'owner'
-            AND NOT `+access.Banned("m.community_id", "m.pubkey")+` OFFSET 0)
+            AND NOT `+access.LockedOut("m.community_id", "m.pubkey")+` OFFSET 0)
     AND EXISTS (SELECT FROM ingest.people p
         WHERE p.community_id = i.community_id AND public.whole_community(p.community_id)
             AND (NOT p.active OR p.subject IS NOT NULL AND p.pubkey IS NOT NULL AND p.signed_in_at IS NULL

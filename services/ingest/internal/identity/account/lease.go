@@ -200,14 +200,7 @@ func suspend(ctx context.Context, tx *txn.Tx, p Person, reason Reason) error {
 		return nil
 	}
 	tx.Audit(audit.LeaseEnded, p.object().With("reason", string(reason)))
-	return revoke(ctx, tx, p.PubKey)
-}
-
-func revoke(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
-	if err := membership.RevokeWithAgents(ctx, tx, key); err != nil {
-		return err
-	}
-	return tx.BumpACL(ctx, key)
+	return membership.RevokeWithAgents(ctx, tx, p.PubKey)
 }
 
 // grantLease starts or extends a key's lease.
@@ -248,7 +241,7 @@ func (s *Store) Expire(ctx context.Context, limit int) error {
 			keys, err := sqlExpireLeases(community, limit).All(ctx, tx.Conn)
 			for _, key := range keys {
 				tx.Audit(audit.LeaseEnded, audit.User(nostr.PubKey(key)).With("reason", string(Expired)))
-				if err := revoke(ctx, tx, nostr.PubKey(key)); err != nil {
+				if err := membership.RevokeWithAgents(ctx, tx, nostr.PubKey(key)); err != nil {
 					return err
 				}
 			}

@@ -76,7 +76,7 @@ func resign(ctx context.Context, tx *txn.Tx, p Person) error {
 	if err := tx.Run(ctx, "end appointment", sqlSetAppointed(tx.Community, p.ID, false)); err != nil {
 		return err
 	}
-	role, err := tx.Role(ctx, p.PubKey)
+	role, err := tx.StoredRole(ctx, p.PubKey)
 	if err != nil || role != access.RoleOwner {
 		return err
 	}
@@ -133,5 +133,5 @@ func FollowOwnership(ctx context.Context, tx *txn.Tx, key nostr.PubKey, before, 
 	if tag.RowsAffected() == 0 {
 		return nil
 	}
-	return revoke(ctx, tx, key)
+	return membership.RevokeWithAgents(ctx, tx, key)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
@@ -257,7 +258,7 @@ func rebind(ctx context.Context, tx *txn.Tx, p Person, key nostr.PubKey, sealed 
 	if err := tx.Run(ctx, "create lease", sqlCreateLease(tx.Community, key)); err != nil {
 		return err
 	}
-	return revoke(ctx, tx, key)
+	return membership.RevokeWithAgents(ctx, tx, key)
 }
 
 // generateKey returns a new key, and its sealed form for p.

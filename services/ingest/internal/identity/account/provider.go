@@ -113,7 +113,7 @@ INSERT INTO ingest.leases (community_id, pubkey) SELECT $1, pubkey FROM needed O
 	stmt.ScansCommunity("community_members", "leases", "people"))
 
 var sqlActiveRole = stmt.Query2[tenant.ID, nostr.PubKey, access.Role](`
-SELECT CASE WHEN ` + access.Admitted("$1", "$2") + ` THEN ` + access.RoleOf("$1", "$2") + ` ELSE '' END`)
+SELECT CASE WHEN ` + access.Admitted("$1", "$2") + ` THEN ` + access.StoredRole("$1", "$2") + ` ELSE '' END`)
 
 // Errors about providers. Their messages are meant for clients.
 var (
@@ -358,8 +358,7 @@ func replaceProvider(ctx context.Context, tx *txn.Tx, old, p Provider) error {
 	if err := reviewOwners(ctx, tx, old, p); err != nil {
 		return err
 	}
-	tx.RevokeAll()
-	return tx.BumpACL(ctx)
+	return tx.RevokeAll(ctx)
 }
 
 // RemoveProvider turns sign-in off on behalf of an owner. Members keep their access without a lease,

@@ -74,7 +74,7 @@ func rank(role access.Role) int {
 // A member's role changes only when the claimed role does, so a promotion by hand lasts until then. An owner
 // is demoted only if their claims had appointed them. See limitRole for demotions by hand.
 func followRole(ctx context.Context, tx *txn.Tx, p Person, claimed access.Role, join bool) (access.Role, error) {
-	role, err := tx.Role(ctx, p.PubKey)
+	role, err := tx.StoredRole(ctx, p.PubKey)
 	if err != nil {
 		return "", err
 	}

@@ -89,7 +89,7 @@ func (s *Server) endSession(ctx context.Context, c httpapi.Caller, _ api.Empty) 
 	}
 	return api.Empty{}, s.Modify(ctx, c, func(tx *txn.Tx) error {
 		tx.Audit(audit.TokenRevoked, object(c.Session).With("reason", "signed_out"))
-		tx.Revoke(c.PubKey)
+		tx.RecheckSessions(c.PubKey)
 		return tx.Run(ctx, "end session", sqlEndSession(tx.Community, c.Session))
 	})
 }

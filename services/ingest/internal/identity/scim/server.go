@@ -41,7 +41,7 @@ const (
 )
 
 var sqlIsOwner = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
-SELECT ` + access.RoleOf("$1", "$2") + ` = 'owner' AND ` + access.Admitted("$1", "$2"))
+SELECT ` + access.StoredRole("$1", "$2") + ` = 'owner' AND ` + access.Admitted("$1", "$2"))
 
 var sqlStatus = stmt.Query1[tenant.ID, api.Provisioning](`
 SELECT count(*) FILTER (WHERE user_name IS NOT NULL) AS users,

@@ -71,7 +71,7 @@ func newState() policy.State {
 		Hosts:           map[string]tenant.ID{},
 		DisallowedKinds: map[policy.KindKey]bool{},
 		Lapsed:          map[policy.MemberKey]bool{},
-		Banned:          map[policy.MemberKey]bool{},
+		LockedOut:       map[policy.MemberKey]bool{},
 		Retired:         map[policy.MemberKey]bool{},
 		TimedOut:        map[policy.MemberKey]int64{},
 		Owners:          map[policy.MemberKey]nostr.PubKey{},

@@ -55,7 +55,7 @@ func NewCache() *Cache {
 func (c *Cache) add(key permissionKey, row *permissionRow) {
 	c.stamps.Add(key.Community, row.stamp)
 	// Bans and timeouts can end without a transaction.
-	if row.Banned || row.TimedOutUntil > 0 {
+	if row.LockedOut || row.TimedOutUntil > 0 {
 		return
 	}
 	key.H = strings.Clone(key.H) // it points into an event

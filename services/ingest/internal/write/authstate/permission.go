@@ -43,7 +43,7 @@ SELECT q.n, `+communityColumns+`,
         AS kind_disallowed,
     `+access.Guest("c.id", "q.pubkey")+` AS guest,
     c.access = 'closed' AND `+access.Member("c.id", "q.pubkey")+` AS member,
-    `+access.Banned("c.id", "q.pubkey")+` AS banned,
+    `+access.LockedOut("c.id", "q.pubkey")+` AS locked_out,
     `+access.Lapsed("c.id", "q.pubkey")+` AS lapsed,
     `+access.Retired("c.id", "q.pubkey")+` AS retired,
     coalesce(ceil(extract(epoch FROM `+access.TimedOutUntil("c.id", "q.pubkey")+`))::bigint, 0) AS timed_out_until,
@@ -109,13 +109,13 @@ type permissionRow struct {
 	ReadAt         int64 // Unix microseconds
 	KindDisallowed bool
 
-	Guest, Member, Banned bool
-	Lapsed                bool
-	Retired               bool
-	TimedOutUntil         int64 // Unix seconds, or 0
-	VanishedUntil         int64 // Unix seconds, or -1
-	Owner                 []byte
-	ValidUntil            int64 // when an attestation or lease ends, in Unix microseconds, or 0
+	Guest, Member, LockedOut bool
+	Lapsed                   bool
+	Retired                  bool
+	TimedOutUntil            int64 // Unix seconds, or 0
+	VanishedUntil            int64 // Unix seconds, or -1
+	Owner                    []byte
+	ValidUntil               int64 // when an attestation or lease ends, in Unix microseconds, or 0
 
 	ChannelID                                                         int64 // 0 if the channel does not exist
 	ChannelACLVersion                                                 uint64
@@ -133,8 +133,8 @@ func (r *permissionRow) apply(key permissionKey, ve *policy.ValidatedEvent, st *
 	if r.Guest {
 		st.Guests[user] = true
 	}
-	if r.Banned {
-		st.Banned[user] = true
+	if r.LockedOut {
+		st.LockedOut[user] = true
 	}
 	if r.Lapsed {
 		st.Lapsed[user] = true

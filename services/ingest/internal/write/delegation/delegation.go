@@ -138,7 +138,7 @@ SELECT q.agent FROM (
     SELECT unnest(t.agents) FROM ingest.credentials t WHERE t.issuer = $2 AND t.community_id = $1
 ) AS q (agent)
 WHERE NOT EXISTS (SELECT FROM ingest.revoked_agents_by_key($1, $2, q.agent))
-    OR `+access.Owns("$1", "$2", "q.agent")+` AND `+access.RoleOf("$1", "q.agent")+` <> ''
+    OR `+access.Owns("$1", "$2", "q.agent")+` AND `+access.StoredRole("$1", "q.agent")+` <> ''
 ORDER BY q.agent`, stmt.Uses("agents_owner", "credentials_issuer"))
 
 // Kinds returns the list. The caller must not modify a Kind's Columns.

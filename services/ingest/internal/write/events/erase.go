@@ -32,7 +32,7 @@ DELETE FROM ingest.events WHERE ctid = ANY (ARRAY(
 // Their number has no limit, so it takes 100 of each kind, and erasing those expires the next 100. The whole key
 // comes from d, or the planner could join q first and scan all of the community's events.
 var sqlExpireDependents = stmt.Exec3[[]tenant.ID, [][]byte, []nostr.Kind](`
-UPDATE ingest.events e SET expires_at = 1
+UPDATE ingest.events e SET expires_at = `+access.EraseNow+`
 FROM unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
 LEFT JOIN ingest.events_by_id(q.community_id, q.id) AS target ON true
 CROSS JOIN unnest($3::integer[]) AS k (kind)
@@ -41,7 +41,8 @@ CROSS JOIN LATERAL (
     WHERE t.key = ingest.index_key(q.community_id, 'e', ingest.tag_key(q.id)) AND t.community_id = q.community_id
         AND t.kind = k.kind
         AND (target.id IS NULL OR `+access.Hidden("target")+`)
-        AND (SELECT x.expires_at IS DISTINCT FROM 1 AND (target.id IS NULL OR NOT `+access.Hidden("x")+`)
+        AND (SELECT x.expires_at IS DISTINCT FROM `+access.EraseNow+`
+                AND (target.id IS NULL OR NOT `+access.Hidden("x")+`)
             FROM ingest.events x WHERE x.community_id = t.community_id AND x.seq = t.seq)
     LIMIT 100
 ) AS d

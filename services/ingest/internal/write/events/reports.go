@@ -21,7 +21,7 @@ var sqlInsertReported = stmt.Exec[reportedArgs](access.ReaderCTE+`
 INSERT INTO ingest.reported (community_id, target, is_file)
 SELECT @community, q.id, false FROM unnest(@ids::bytea[]) AS q (id)
 CROSS JOIN ingest.events_by_id(@community, q.id) AS e
-WHERE `+access.VisibleEvent+` AND `+access.Unexpired("e", "@now")+`
+WHERE `+access.VisibleEvent+`
 UNION ALL
 SELECT @community, q.hash, true FROM unnest(@hashes::bytea[]) AS q (hash)
 WHERE `+access.ReaderAdmitted+` AND `+access.LiveFile("@community", "q.hash")+`

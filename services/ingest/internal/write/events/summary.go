@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -42,7 +43,7 @@ CROSS JOIN LATERAL (
 ) AS x
 LEFT JOIN LATERAL (
     SELECT r.created_at, r.id, r.pubkey FROM ingest.replies r
-    WHERE r.community_id = q.community_id AND r.root_id = q.id AND (r.expires_at IS NULL OR r.expires_at > $3)
+    WHERE r.community_id = q.community_id AND r.root_id = q.id AND `+access.Unexpired("r", "$3")+`
     ORDER BY r.created_at DESC, r.id DESC LIMIT `+strconv.Itoa(recentReplies)+`
 ) AS r ON true`, stmt.Uses("replies_expiring", "replies_root"))
 

@@ -29,11 +29,11 @@ type State struct {
 	Hosts map[string]tenant.ID
 	// DisallowedKinds holds the kinds that a community's allow-list excludes.
 	DisallowedKinds map[KindKey]bool
-	// Banned holds the users who are banned, directly or through their owner.
-	Banned map[MemberKey]bool
-	// Lapsed holds the users in Banned whose only obstacle is a lease that has ended.
+	// LockedOut holds the users for whom access.LockedOut is true.
+	LockedOut map[MemberKey]bool
+	// Lapsed holds the users in LockedOut whose only obstacle is a lease that has ended.
 	Lapsed map[MemberKey]bool
-	// Retired holds the replaced keys and imported authors, which are also in Banned.
+	// Retired holds the replaced keys and imported authors, which are also in LockedOut.
 	Retired map[MemberKey]bool
 	// TimedOut maps users to the end of their own or their owner's timeout, in Unix seconds.
 	TimedOut map[MemberKey]int64
@@ -182,7 +182,7 @@ func authorizeAccess(ve *ValidatedEvent, st *State) Verdict {
 		return authorizeVanish(ve, st)
 	case ve.Command != nil:
 		return authorizeCommand(ve, st, community)
-	case slices.ContainsFunc(ve.Parties(), func(p nostr.PubKey) bool { return st.Banned[MemberKey{ve.Community, p}] }):
+	case st.locksOut(ve):
 		return Banned
 	case ve.Event.Kind != nostr.KindReport && st.timedOutUntil(ve) > 0: // timed-out users can still file reports
 		return TimedOut(st.timedOutUntil(ve))
@@ -214,7 +214,7 @@ func authorizeAccess(ve *ValidatedEvent, st *State) Verdict {
 // user returns the facts about a writer.
 func (st *State) user(community tenant.ID, key nostr.PubKey) access.User {
 	member := MemberKey{community, key}
-	user := access.User{Member: st.Members[member], Banned: st.Banned[member]}
+	user := access.User{Member: st.Members[member], LockedOut: st.LockedOut[member]}
 	if st.Guests[member] {
 		user.Role = access.RoleGuest
 	}
@@ -346,4 +346,9 @@ func isChannelMember(ve *ValidatedEvent, st *State) bool {
 	return slices.ContainsFunc(ve.Writers(), func(p nostr.PubKey) bool {
 		return st.ChannelMembers[ChannelMemberKey{ve.ChannelKey(), p}]
 	})
+}
+
+// locksOut reports whether any party to the event is locked out.
+func (st *State) locksOut(ve *ValidatedEvent) bool {
+	return slices.ContainsFunc(ve.Parties(), func(p nostr.PubKey) bool { return st.LockedOut[MemberKey{ve.Community, p}] })
 }

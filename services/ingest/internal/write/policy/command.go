@@ -2,7 +2,6 @@ package policy
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
@@ -109,7 +108,7 @@ func authorizeCommand(ve *ValidatedEvent, st *State, community Community) Verdic
 	switch {
 	case st.Stored[ve.Key()]:
 		return Processed
-	case slices.ContainsFunc(ve.Parties(), func(p nostr.PubKey) bool { return st.Banned[MemberKey{ve.Community, p}] }):
+	case st.locksOut(ve):
 		return Banned
 	case !ve.Command.AllowTimedOut && st.timedOutUntil(ve) > 0:
 		return TimedOut(st.timedOutUntil(ve))

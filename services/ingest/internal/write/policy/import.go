@@ -94,7 +94,7 @@ func authorizeImport(ve *ValidatedEvent, st *State, community Community) Verdict
 		return BannedEvent
 	case st.Stored[ve.Key()] && (allowed || ve.Event.Kind != nostr.KindDeleteEvent): // duplicate removals are reapplied
 		return Duplicate
-	case st.Banned[author] && !st.Lapsed[author] && !st.Retired[author] && !ve.Import.Complete:
+	case st.LockedOut[author] && !st.Lapsed[author] && !st.Retired[author] && !ve.Import.Complete:
 		return reject(fault.Blocked, "the author is banned from this community")
 	case !allowed && ve.Import.Complete:
 		return Restricted("the channel was deleted here, or did not come from the source")

@@ -45,8 +45,8 @@ type AccessChange struct {
 // BumpACL increments the community's ACL version, at most once per Tx. Later events carry the new
 // version, which makes fanout recheck access before delivering them.
 //
-// Without keys, it rechecks everybody. Otherwise it rechecks the keys of all calls in the Tx, their
-// agents and the keys passed to Revoke, so those must be the only ones whose access the Tx changes.
+// Without keys, it rechecks everybody. Otherwise it rechecks the keys of all calls in the Tx and their
+// agents, so those must be the only ones whose access the Tx changes.
 func (tx *Tx) BumpACL(ctx context.Context, keys ...nostr.PubKey) error {
 	change := &tx.Effects.Access
 	change.Community = true

@@ -19,12 +19,11 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
 
-var sqlRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`SELECT ` + access.RoleOf("$1", "$2"))
+var sqlStoredRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`SELECT ` + access.StoredRole("$1", "$2"))
 
-var sqlActiveRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`
-SELECT CASE WHEN ` + access.Barred("$1", "$2") + ` THEN '' ELSE ` + access.RoleOf("$1", "$2") + ` END`)
+var sqlActiveRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`SELECT ` + access.ActiveRole("$1", "$2"))
 
-var sqlIsBanned = stmt.Query2[tenant.ID, nostr.PubKey, bool](`SELECT ` + access.Barred("$1", "$2"))
+var sqlIsBarred = stmt.Query2[tenant.ID, nostr.PubKey, bool](`SELECT ` + access.Barred("$1", "$2"))
 
 var sqlCurrentKey = stmt.Query2[tenant.ID, nostr.PubKey, []byte](`SELECT ` + access.CurrentKey("$1", "$2"))
 
@@ -38,17 +37,17 @@ type Reader struct {
 	Actor nostr.PubKey
 }
 
-// Role returns a user's stored role in the community, or "" for a non-member. It outlasts a ban, so use
+// StoredRole returns a user's role in the community, or "" for a non-member. It outlasts a ban, so use
 // ActiveRole to decide what the user may do.
-func (r Reader) Role(ctx context.Context, pubkey nostr.PubKey) (policy.Role, error) {
+func (r Reader) StoredRole(ctx context.Context, pubkey nostr.PubKey) (policy.Role, error) {
 	var role policy.Role
-	if err := sqlRole(r.Community, pubkey).Scan(ctx, r.Conn, &role); err != nil {
+	if err := sqlStoredRole(r.Community, pubkey).Scan(ctx, r.Conn, &role); err != nil {
 		return "", fmt.Errorf("read role: %w", err)
 	}
 	return role, nil
 }
 
-// ActiveRole is like Role, but returns "" for a user who is banned.
+// ActiveRole is like StoredRole, but returns "" for a user who is barred.
 func (r Reader) ActiveRole(ctx context.Context, pubkey nostr.PubKey) (policy.Role, error) {
 	role, err := sqlActiveRole(r.Community, pubkey).One(ctx, r.Conn)
 	if err != nil {
@@ -57,13 +56,13 @@ func (r Reader) ActiveRole(ctx context.Context, pubkey nostr.PubKey) (policy.Rol
 	return role, nil
 }
 
-// IsBanned reports whether a user is banned, either directly or as the agent of a banned owner.
-// A user who only needs to sign in is not, so it does not decide whether the user has access.
-func (r Reader) IsBanned(ctx context.Context, pubkey nostr.PubKey) (banned bool, err error) {
-	if err := sqlIsBanned(r.Community, pubkey).Scan(ctx, r.Conn, &banned); err != nil {
+// IsBarred reports whether access.Barred is true for a user. A user who only needs to sign in is not
+// barred, so the result does not decide whether the user has access.
+func (r Reader) IsBarred(ctx context.Context, pubkey nostr.PubKey) (barred bool, err error) {
+	if err := sqlIsBarred(r.Community, pubkey).Scan(ctx, r.Conn, &barred); err != nil {
 		return false, fmt.Errorf("check ban: %w", err)
 	}
-	return banned, nil
+	return barred, nil
 }
 
 // CurrentKey returns the key that has replaced pubkey, or else pubkey itself.
@@ -92,7 +91,7 @@ type Tx struct {
 	Now int64
 	// State is shared by the whole batch. Envelope headers take their ACL versions from it.
 	State *policy.State
-	// Effects is filled by Emit, Erase, Hide, Show, Audit and the Revoke methods.
+	// Effects is filled by Emit, Erase, Hide, Show, Audit and the Revoke and Recheck methods.
 	Effects Effects
 }
 
@@ -178,21 +177,34 @@ type Revocation struct {
 	ACLVersion uint64
 }
 
-// Revoke makes gateways revalidate a user's connections after the commit.
-func (tx *Tx) Revoke(pubkey nostr.PubKey) { tx.revoke(Revocation{PubKey: &pubkey}) }
+// Revoke announces that keys may have lost access. It raises the ACL version as BumpACL does, and makes
+// gateways revalidate the keys' connections after the commit. Without keys, it does nothing.
+func (tx *Tx) Revoke(ctx context.Context, keys ...nostr.PubKey) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	for _, key := range keys {
+		tx.revoke(Revocation{PubKey: &key})
+	}
+	return tx.BumpACL(ctx, keys...)
+}
 
-// RevokeNetwork makes gateways revalidate connections from a network after the commit.
-func (tx *Tx) RevokeNetwork(network netip.Prefix) { tx.revoke(Revocation{Network: network}) }
+// RevokeAll is like Revoke for every key and connection of the community.
+func (tx *Tx) RevokeAll(ctx context.Context) error {
+	tx.revoke(Revocation{All: true})
+	return tx.BumpACL(ctx)
+}
 
-// RevokeAll makes gateways revalidate all of the community's connections after the commit.
-func (tx *Tx) RevokeAll() { tx.revoke(Revocation{All: true}) }
+// RecheckSessions makes gateways close those of a user's connections whose session has ended. The
+// user's key keeps its access, so the ACL version stays.
+func (tx *Tx) RecheckSessions(pubkey nostr.PubKey) { tx.revoke(Revocation{PubKey: &pubkey}) }
+
+// RecheckNetwork makes gateways revalidate connections from a network after the commit. No key loses
+// access, so the ACL version stays.
+func (tx *Tx) RecheckNetwork(network netip.Prefix) { tx.revoke(Revocation{Network: network}) }
 
 func (tx *Tx) revoke(r Revocation) {
 	r.Community = tx.Community
 	tx.Effects.Access.Community = true
-	if r.PubKey != nil {
-		tx.Effects.Access.keys = append(tx.Effects.Access.keys, *r.PubKey)
-	}
-	tx.Effects.Access.everybody = tx.Effects.Access.everybody || r.All
 	tx.Effects.Revocations = append(tx.Effects.Revocations, r)
 }
