@@ -74,7 +74,7 @@ build: services bin/cluster bin/chaos bin/bench ## Build all binaries into bin/
 web: $(WEB_BUNDLE) ## Build the web app, which later Go builds embed
 
 ##@ Test
-SUITES := ci go race modules new-user interop web browsers walkthrough bench
+SUITES := ci go race modules new-user interop web browsers walkthrough bench chaos
 .PHONY: test ci test-all $(SUITES:%=suite/%) ci/go ci/race coverage conformance chart-test k8s-e2e fuzz
 
 # Each test copies a database of several hundred files. Keep them in memory if 4 GiB are free.
@@ -111,9 +111,11 @@ coverage: go gotestsum ## Report the statements of pkg and services that make te
 	@go tool cover -func coverage.out | tail -n 1
 	@echo "to see each line, run: go tool cover -html coverage.out"
 
+# End-to-end tests of access that -short skips or shortens.
+GUARDS := AccessMatrix_Split|Git|Files|SignIn|Provider|SCIM|Offboarding_RevokesEverythingForGood
 ci/go: go gotestsum
 	@GOGC=400 $(call go_test,$(SLOW:%=./%),-short -p $(overcommit))
-	@GOGC=400 $(call go_test,./tools/e2e,-run '^TestAccessMatrix_Split$$')
+	@GOGC=400 $(call go_test,./tools/e2e,-run '^Test($(GUARDS))$$')
 
 # The path of a message, whose goroutines share the most memory.
 DELIVERY := ./services/gateway/... ./services/fanout/... ./services/ingest/internal/write/commit \
@@ -170,6 +172,23 @@ suite/bench:
 	@$(MAKE) bench NAME=company ARGS=-reduced
 	@$(MAKE) bench NAME=go ARGS=-short
 	@$(MAKE) loadgen NAME=smoke ARGS=
+
+# Every chaos suite but agents and upgrade, which need a container image or a second version.
+CHAOS := delivery ha stalls overload move tenants hostile import workflow notify huddle alerts
+small/delivery := SECONDS=12 ARGS='--subscribers 50'
+small/overload := ARGS='--users 400 --flood 15s'
+small/move     := ARGS='--events 5000'
+small/tenants  := ARGS='--duration 3s'
+small/hostile  := ARGS='--mb 20'
+small/import   := ARGS='--events 50000 --messages 25000'
+small/workflow := ARGS='--runs 100'
+small/notify   := ARGS='--mentions 200'
+small/huddle   := SECONDS=20
+suite/chaos:
+	@tools/setup/suites.sh $(CHAOS:%=chaos-%)
+
+suite/chaos-%: FORCE
+	@$(MAKE) chaos NAME=$* ONLY= ARGS= $(small/$*)
 
 conformance: $(if $(URL),go,servers) ## Check the NIPs on both topologies, or on any relay (URL, ARGS)
 	@go run ./tools/conformance/cmd/conformance $(if $(URL),run $(ARGS) $(URL),local $(ARGS))

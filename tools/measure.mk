@@ -49,9 +49,6 @@ bench/cost: servers bin/bench #: What a person online costs (BASE is a commit, o
 bench/scaleout: servers bin/bench #: One company on 1, 2 and 4 replicas of every service
 	@bin/bench scaleout $(ARGS)
 
-bench/standby: servers bin/bench #: One community's writes with a synchronous standby (needs pgbouncer)
-	@bin/bench standby $(ARGS)
-
 bench/fanout: bin/apiary bin/bench peers #: Live delivery against khatru, rely and Centrifugo
 	@command -v taskset >/dev/null || { echo "taskset is not on the PATH: install util-linux" >&2; exit 1; }
 	@taskset --cpu-list 1 bin/bench fanout $(ARGS)

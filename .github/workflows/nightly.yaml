@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [go, race, modules, new-user, interop, web, browsers, walkthrough, bench]
+        suite: [go, race, modules, new-user, interop, web, browsers, walkthrough, bench, chaos]
     uses: ./.github/workflows/suite.yaml
     with:
       suite: test-all ONLY=${{ matrix.suite }}

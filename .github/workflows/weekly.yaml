@@ -30,6 +30,7 @@ jobs:
           - bench NAME=history
           - bench NAME=cost
           - bench NAME=scaleout
+          - fuzz
           - test-all ONLY=race PACKAGES=work
     uses: ./.github/workflows/suite.yaml
     with:

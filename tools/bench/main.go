@@ -5,7 +5,6 @@
 //	bench history  what everyday reads cost in a company's first month and in its third year
 //	bench cost     what a person who is online costs, alone or compared with another commit
 //	bench scaleout how 1, 2 and 4 replicas of every service divide the work of one company
-//	bench standby  one community's writes with three ingest replicas and a synchronous standby
 //	bench fanout   live delivery, compared with other servers
 //
 // Each prints a table and then a final line with "RESULT" and the measurements as JSON.
@@ -28,7 +27,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-const synopsis = "usage: bench compare|company|history|cost|scaleout|standby|fanout [flags]"
+const synopsis = "usage: bench compare|company|history|cost|scaleout|fanout [flags]"
 
 func main() { cli.Main("bench", command) }
 
@@ -59,8 +58,6 @@ func command(ctx context.Context, args []string, out, _ io.Writer) error {
 		return online.RunCost(ctx, args, out)
 	case "scaleout":
 		return online.RunScaleout(ctx, args, out)
-	case "standby":
-		return runStandby(ctx, args, out)
 	case "-h", "-help", "--help":
 		fmt.Fprintln(out, synopsis)
 		return nil

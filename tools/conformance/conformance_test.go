@@ -2,9 +2,7 @@ package conformance_test
 
 import (
 	"bytes"
-	"flag"
-	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,10 +11,9 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/apiary-relay/apiary/tools/conformance"
+	"github.com/apiary-relay/apiary/tools/conformance/internal/suite"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
-
-var update = flag.Bool("update", false, "write golden files")
 
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
@@ -33,8 +30,7 @@ func TestConformance_SplitCluster(t *testing.T) {
 	requireConformance(t, c.Gateway(0), c.Gateway(1))
 }
 
-// requireConformance runs every case and requires that none fails. It compares the skipped cases
-// with a golden file, so that a regression in an optional feature also fails the test.
+// requireConformance runs every case and requires that none fails or skips unexpectedly.
 func requireConformance(t *testing.T, urls ...string) {
 	t.Helper()
 	cfg := conformance.DefaultConfig()
@@ -44,20 +40,11 @@ func requireConformance(t *testing.T, urls ...string) {
 	report, err := conformance.Run(t.Context(), urls, cfg, &out)
 	require.NoError(t, err, out.String())
 	require.Regexp(t, `RESULT \{"passed":\d+,"failed":0,"skipped":\d+\}\n$`, out.String())
+	require.NoError(t, conformance.CheckSkipped(report), out.String())
 
-	var skipped strings.Builder
-	for i := range report {
-		if report[i].Outcome == conformance.Skipped {
-			skipped.WriteString(report[i].Case.Name() + "\n")
-		}
-	}
-	golden := filepath.Join("testdata", "skipped.golden")
-	if *update {
-		require.NoError(t, os.WriteFile(golden, []byte(skipped.String()), 0o600))
-	}
-	want, err := os.ReadFile(golden)
-	require.NoError(t, err)
-	require.Equal(t, string(want), skipped.String(), out.String())
+	passed := slices.IndexFunc(report, func(r suite.Result) bool { return r.Outcome == conformance.Passed })
+	report[passed].Outcome = conformance.Skipped
+	require.ErrorContains(t, conformance.CheckSkipped(report), report[passed].Case.Name())
 }
 
 func TestWriteCatalog_GroupsCasesByNIP(t *testing.T) {

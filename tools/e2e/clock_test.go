@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/prereq"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
@@ -31,7 +32,7 @@ func fakeDatabaseClock(t *testing.T) func(offset string) {
 	t.Helper()
 	libraries, _ := filepath.Glob("/usr/lib/*/faketime/libfaketime.so.1")
 	if len(libraries) == 0 {
-		t.Skip("libfaketime is not installed; run tools/setup/packages.sh")
+		prereq.Missing(t, "libfaketime")
 	}
 	dir, err := os.MkdirTemp("", "faketime-") //nolint:usetesting // Postgres may run as another user
 	require.NoError(t, err)

@@ -65,7 +65,7 @@ var fileCases = map[string]func(*fileFixture){
 
 func TestFiles(t *testing.T) {
 	if testing.Short() {
-		t.Skip("slow; run make test-all")
+		t.Skip("slow; run make ci")
 	}
 	t.Parallel()
 	cluster := e2e.AllInOne(t)

@@ -21,7 +21,7 @@ import (
 // The subtests run in order and build on each other.
 func TestGit(t *testing.T) {
 	if testing.Short() {
-		t.Skip("slow; run make test-all")
+		t.Skip("slow; run make ci")
 	}
 	t.Parallel()
 	c, tag := e2e.New(t, e2e.Replicas("media", 2)), nostrtest.Tag

@@ -27,6 +27,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/prereq"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 	"github.com/apiary-relay/apiary/services/apiary"
@@ -74,9 +75,7 @@ func startSMTP(t *testing.T) (url, inbox string) {
 		}
 	}
 	if python == "" {
-		const problem = "aiosmtpd not found; install it (apt-get install python3-aiosmtpd)"
-		require.NotEqual(t, "true", os.Getenv("CI"), problem)
-		t.Skip(problem)
+		prereq.Missing(t, "the Python module aiosmtpd")
 	}
 	dir := filepath.Join(t.TempDir(), "mail")
 	cmd := exec.CommandContext(t.Context(), python, "-c", smtpServer, dir)

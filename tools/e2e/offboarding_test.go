@@ -51,7 +51,7 @@ func (l *leaver) unban() { l.publish(l.alice, sdk.Unban(l.key.PubKey(), rand.Tex
 
 func TestOffboarding_RevokesEverythingForGood(t *testing.T) {
 	if testing.Short() {
-		t.Skip("makes every kind of credential for each route; run make test-all")
+		t.Skip("makes every kind of credential for each route; run make ci")
 	}
 	t.Parallel()
 	c := newOffboardingCluster(t)

@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -26,6 +25,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/gittest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/prereq"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
@@ -53,19 +53,6 @@ http {
 }
 `
 
-// findProxy returns a program's path. Outside CI, it skips the test if the program is missing.
-func findProxy(t *testing.T, name string) string {
-	t.Helper()
-	for _, candidate := range []string{name, "/usr/sbin/" + name} {
-		if path, err := exec.LookPath(candidate); err == nil {
-			return path
-		}
-	}
-	require.NotEqual(t, "true", os.Getenv("CI"), "install %s", name)
-	t.Skip(name + " is not installed")
-	return ""
-}
-
 // writeCertificate stores httptest's certificate and key, and returns a transport that trusts them.
 func writeCertificate(t *testing.T, path string) *http.Transport {
 	t.Helper()
@@ -90,7 +77,7 @@ func startProxies(t *testing.T, gateway, certificate string) string {
 		path := filepath.Join(dir, name)
 		require.NoError(t, os.WriteFile(path, []byte(config), 0o600))
 		require.NoError(t, processes.Start(t.Context(), supervise.Spec{
-			Name: name, Path: findProxy(t, name), Args: append(args, path), Log: path + ".log", ReadyURL: "tcp://" + address,
+			Name: name, Path: prereq.Program(t, name), Args: append(args, path), Log: path + ".log", ReadyURL: "tcp://" + address,
 		}))
 	}
 	inner, err := topology.ReserveAddress(t.Context())

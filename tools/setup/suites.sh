@@ -5,6 +5,7 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit
 trap 'exit 130' INT
+. tools/setup/strict.sh
 
 summary=
 status=0
@@ -16,7 +17,7 @@ for suite in ${*//,/ }; do
 		result=FAILED
 		status=1
 	fi
-	summary+=$(printf '\n%-12s %s %5d s' "$suite" "$result" "$((SECONDS - started))")
+	summary+=$(printf '\n%-15s %s %5d s' "$suite" "$result" "$((SECONDS - started))")
 done
 printf '\n== summary%s\n' "$summary"
 exit "$status"

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
+	"github.com/apiary-relay/apiary/pkg/testkit/prereq"
 )
 
 // StartServer starts a server that only this test uses and returns its superuser URL. It takes
@@ -39,7 +40,7 @@ func Program(tb testing.TB, name string) string {
 	tb.Helper()
 	installed, err := local.Find(tb.Context())
 	if errors.Is(err, local.ErrNoBinaries) {
-		tb.Skipf("the downloaded Postgres has no %s; install Postgres to run this test", name)
+		prereq.Missing(tb, "an installed Postgres, because the downloaded one has no "+name)
 	}
 	require.NoError(tb, err)
 	return installed[0].Command(name)

@@ -12,7 +12,6 @@
 //   - <time> matches any time of day, with an optional date. "..." matches any number of lines.
 //   - A command must fail if and only if it prints a line that starts with "apiary: ".
 //   - localhost:3000 and localhost:9093 are replaced with free addresses.
-//   - Blocks that use curl are skipped if it is not installed.
 //
 // Each run uses a temporary home and working directory. At the end, running commands receive SIGINT
 // and must exit cleanly.
@@ -26,7 +25,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -141,12 +139,7 @@ type walk struct {
 
 // runBlocks runs the blocks in order and returns the number of commands executed.
 func (w *walk) runBlocks(ctx context.Context, blocks []block, stdout io.Writer) (count int, err error) {
-	_, noCurl := exec.LookPath("curl")
 	for _, b := range blocks {
-		if b.uses("curl") && noCurl != nil {
-			fmt.Fprintf(stdout, "line %d: skipped because curl is not installed\n", b.line)
-			continue
-		}
 		t, err := w.terminal(b.terminal)
 		if err != nil {
 			return count, fmt.Errorf("%d: %w", b.line, err)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -18,11 +17,6 @@ type step struct {
 	line    int
 	command string // empty if the output belongs to a command that is already running
 	want    []string
-}
-
-// uses reports whether a command of the block calls a program.
-func (b *block) uses(program string) bool {
-	return slices.ContainsFunc(b.steps, func(s step) bool { return slices.Contains(strings.Fields(s.command), program) })
 }
 
 const fence = "```"

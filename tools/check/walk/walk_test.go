@@ -113,10 +113,3 @@ func TestRun_ReportsErrors(t *testing.T) {
 	require.Error(t, run(t.Context(), nil, nil, &strings.Builder{}))
 	require.Error(t, run(t.Context(), []string{"nowhere.md"}, nil, &strings.Builder{}))
 }
-
-func TestUses_MatchesWholeWords(t *testing.T) {
-	b := block{steps: []step{{command: `curl -s localhost`}}}
-	require.True(t, b.uses("curl"))
-	b = block{steps: []step{{command: `echo curly`}}}
-	require.False(t, b.uses("curl"))
-}

@@ -40,6 +40,7 @@ func (c *Cluster) planPooler() error {
 	if err != nil {
 		return err
 	}
+	spec.Restart = true // PgBouncer 1.18, which Debian 12 has, crashes when a stalled query is canceled
 	c.Plan.Infrastructure = append(c.Plan.Infrastructure, topology.Process{Spec: spec, Service: spec.Name})
 	for i := range c.Plan.Inner {
 		process := &c.Plan.Inner[i]

@@ -17,17 +17,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
+	"github.com/apiary-relay/apiary/pkg/testkit/prereq"
 	"github.com/apiary-relay/apiary/tools/internal/pgpair"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
 
 func TestPgBouncer_KeepsRoleAndTimeoutsAcrossFailover(t *testing.T) {
-	if _, err := pgpair.FindPgBouncer(); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	prereq.Program(t, "pgbouncer")
 	ctx := t.Context()
 	dir, err := os.MkdirTemp("/tmp", "pgpair-") //nolint:usetesting // must be short and open to the Postgres user
 	require.NoError(t, err)

@@ -98,7 +98,7 @@ func (c *child) monitor(exited <-chan struct{}) {
 			c.finish(Stopped)
 			return
 		}
-		if !c.supervisor.cfg.Restart {
+		if !c.supervisor.cfg.Restart && !c.spec.Restart {
 			c.finish(Dead)
 			return
 		}

@@ -52,6 +52,8 @@ type Spec struct {
 	ReadyURL string
 	// Session gives a process started by Start its own session, not only its own process group.
 	Session bool
+	// Restart enables automatic restarts of this child, even without Config.Restart.
+	Restart bool
 }
 
 // Status is a snapshot of a child.

@@ -25,19 +25,14 @@ import (
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/prereq"
 )
 
 // sessionPooler runs PgBouncer in session mode in front of a private server, and returns its URL. Like
 // the proxies of hosted databases, it keeps sessions but hands out its own cancel keys.
 func sessionPooler(t *testing.T, server string) string {
 	t.Helper()
-	program, err := exec.LookPath("pgbouncer")
-	if err != nil {
-		program, err = exec.LookPath("/usr/sbin/pgbouncer")
-	}
-	if err != nil {
-		t.Skip("pgbouncer is not installed")
-	}
+	program := prereq.Program(t, "pgbouncer")
 	cfg, err := pgx.ParseConfig(server)
 	require.NoError(t, err)
 	ini := filepath.Join(cfg.Host, "pgbouncer.ini")

@@ -12,13 +12,13 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/testkit/prereq"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/engine"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
@@ -50,8 +50,7 @@ func importImage(t *testing.T) (command, image string) {
 			return command, image
 		}
 	}
-	require.False(t, slices.Contains(os.Environ(), "CI=true"), "no engine runs containers: %s", output)
-	t.Skipf("it needs BusyBox, and Podman or Docker: %s", output)
+	prereq.Missing(t, "BusyBox, and Podman or Docker: "+string(output))
 	return "", ""
 }
 

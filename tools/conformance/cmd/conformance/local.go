@@ -39,8 +39,8 @@ func (c *localCommand) testAllInOne(ctx context.Context, stdout io.Writer) error
 	if err != nil {
 		return err
 	}
-	_, err = conformance.Run(ctx, []string{server.URL()}, c.Config, stdout)
-	return errors.Join(err, server.Stop(ctx))
+	report, err := conformance.Run(ctx, []string{server.URL()}, c.Config, stdout)
+	return errors.Join(err, conformance.CheckSkipped(report), server.Stop(ctx))
 }
 
 // testCluster connects to both gateways, so that the cases exercise delivery between them.
@@ -56,6 +56,6 @@ func (c *localCommand) testCluster(ctx context.Context, stdout io.Writer) error 
 	for _, host := range cluster.GatewayHosts() {
 		urls = append(urls, "ws://"+host)
 	}
-	_, err = conformance.Run(ctx, urls, c.Config, stdout)
-	return errors.Join(err, cluster.Close(ctx))
+	report, err := conformance.Run(ctx, urls, c.Config, stdout)
+	return errors.Join(err, conformance.CheckSkipped(report), cluster.Close(ctx))
 }
