@@ -94,7 +94,7 @@ func TestBanPubKey_BlocksWritesAndIsIdempotent(t *testing.T) {
 	f.MustAccept(note("1"))
 
 	require.EqualValues(t, 3, f.Moderate(moderation.BanPubKey(bob)))
-	require.EqualValues(t, 3, f.Moderate(moderation.BanPubKey(bob)))
+	require.EqualValues(t, 4, f.Moderate(moderation.BanPubKey(bob)), "a repeated ban can have another end")
 	require.Equal(t, policy.Banned, f.Submit(note("2")))
 	require.Equal(t, policy.Banned, f.Submit(wrap), "a gift wrap must not bypass the ban")
 	require.Equal(t, 2, f.Count(`SELECT count(*) FROM ingest.community_members`), "Bob's membership stays")
@@ -104,14 +104,14 @@ func TestBanPubKey_BlocksWritesAndIsIdempotent(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, policy.Banned, policy.Authorize(note("2"), st), "also applies to ephemeral events")
 
-	require.EqualValues(t, 4, f.Moderate(moderation.UnbanPubKey(bob)))
-	require.EqualValues(t, 4, f.Moderate(moderation.UnbanPubKey(bob)))
+	require.EqualValues(t, 5, f.Moderate(moderation.UnbanPubKey(bob)))
+	require.EqualValues(t, 5, f.Moderate(moderation.UnbanPubKey(bob)))
 	f.MustAccept(note("2"))
-	require.EqualValues(t, 5, f.Moderate(moderation.BanPubKey(bob)), "banning a non-member bumps the version too")
-	require.EqualValues(t, 6, f.Moderate(moderation.AllowPubKey(bob)))
+	require.EqualValues(t, 6, f.Moderate(moderation.BanPubKey(bob)), "banning a non-member bumps the version too")
+	require.EqualValues(t, 7, f.Moderate(moderation.AllowPubKey(bob)))
 	f.MustAccept(note("3"), wrap)
-	require.EqualValues(t, 7, f.Moderate(moderation.UnallowPubKey(bob)))
-	require.EqualValues(t, 7, f.Moderate(moderation.UnallowPubKey(bob)))
+	require.EqualValues(t, 8, f.Moderate(moderation.UnallowPubKey(bob)))
+	require.EqualValues(t, 8, f.Moderate(moderation.UnallowPubKey(bob)))
 	f.MustAccept(note("4")) // the community is open
 }
 

@@ -76,7 +76,8 @@ SELECT EXISTS (SELECT FROM ingest.turns t WHERE `+isAskersTurn+` AND t.template 
 	// sqlHasCorrection reports whether such a turn waits to start, for a correction that has not been deleted.
 	sqlHasCorrection = stmt.Query[promptArgs, bool](`
 SELECT EXISTS (SELECT FROM ingest.turns t WHERE `+isAskersTurn+` AND t.corrects AND t.attempts = 0
-    AND EXISTS (SELECT FROM ingest.events_by_id(@community, t.prompt) AS e WHERE NOT `+access.Hidden("e")+`))`,
+    AND EXISTS (SELECT FROM ingest.events_by_id(@community, t.prompt) AS e
+        WHERE `+access.Live("@community", "e", access.DatabaseTime)+`))`,
 		stmt.Uses("turns_channel"))
 )
 

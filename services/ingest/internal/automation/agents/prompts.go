@@ -68,7 +68,8 @@ SELECT e.body, coalesce(e.origin, '') AS origin, e.channel_id, coalesce(r.root_i
             WHERE earlier.seq < e.seq ORDER BY earlier.seq DESC LIMIT 1))) AS answered
 FROM (SELECT * FROM ingest.events WHERE community_id = @community AND seq > @after AND seq <= @until OFFSET 0) AS e
 LEFT JOIN ingest.replies_by_id(@community, e.id) AS r ON true
-WHERE e.kind = ANY (@kinds::integer[]) AND NOT e.imported AND e.channel_id IS NOT NULL AND NOT `+access.Hidden("e")+`
+WHERE e.kind = ANY (@kinds::integer[]) AND NOT e.imported AND e.channel_id IS NOT NULL
+    AND `+access.Live("@community", "e", access.DatabaseTime)+`
     AND NOT EXISTS (SELECT FROM ingest.hosted_agents_by_pubkey(@community, e.pubkey))
 ORDER BY e.seq`,
 	stmt.Uses("events_pkey", "channel_members_pkey", "replies_newest", "turns_channel"))

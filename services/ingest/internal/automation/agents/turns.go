@@ -47,8 +47,8 @@ SELECT t.community_id AS community, t.agent, t.prompt AS id, t.channel_id AS cha
     coalesce(ch.type = 'forum', false) AS forum, coalesce(ch.type = 'dm', false) AS direct,
     coalesce(ch.previous_required, false) AS previous_required,
     coalesce((SELECT depth FROM ingest.replies WHERE community_id = t.community_id AND id = t.prompt), 0) AS depth,
-    EXISTS (SELECT FROM ingest.events_by_id(t.community_id, t.prompt) AS e WHERE NOT ` + access.Hidden("e") + `)
-        AS stored,
+    EXISTS (SELECT FROM ingest.events_by_id(t.community_id, t.prompt) AS e
+        WHERE ` + access.Live("t.community_id", "e", access.DatabaseTime) + `) AS stored,
     (SELECT ` + isOnline + ` FROM ingest.hosted_agents a
         WHERE a.community_id = t.community_id AND a.pubkey = t.agent) AS online
 FROM ingest.turns t

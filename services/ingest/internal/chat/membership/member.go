@@ -204,8 +204,8 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	if err := delegation.Revoke(ctx, tx, append(dependent, pubkey)...); err != nil {
 		return err
 	}
-	if err := tx.Revoke(ctx, agents...); err != nil {
-		return err
+	for _, agent := range agents {
+		tx.RecheckSessions(agent)
 	}
 	if err := tx.Run(ctx, "remember role", sqlRememberRole(tx.Community, pubkey)); err != nil {
 		return err
@@ -264,9 +264,7 @@ func Kick(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) (admittedBy *nos
 	if err := Remove(ctx, tx, pubkey); err != nil || !tx.CommunityState().Closed {
 		return nil, err
 	}
-	if err := tx.Revoke(ctx, pubkey); err != nil {
-		return nil, err
-	}
+	tx.RecheckSessions(pubkey) // Remove has raised the version, unless the key had nothing to lose
 	var owner []byte
 	switch err := sqlAdmittedBy(tx.Community, pubkey).Scan(ctx, tx.Conn, &owner); {
 	case errors.Is(err, pgx.ErrNoRows):

@@ -195,8 +195,8 @@ func (tx *Tx) RevokeAll(ctx context.Context) error {
 	return tx.BumpACL(ctx)
 }
 
-// RecheckSessions makes gateways close those of a user's connections whose session has ended. The
-// user's key keeps its access, so the ACL version stays.
+// RecheckSessions makes gateways revalidate a user's connections after the commit, for example because
+// a session has ended. It leaves the ACL version, so use Revoke to take access from the key itself.
 func (tx *Tx) RecheckSessions(pubkey nostr.PubKey) { tx.revoke(Revocation{PubKey: &pubkey}) }
 
 // RecheckNetwork makes gateways revalidate connections from a network after the commit. No key loses
