@@ -51,6 +51,27 @@ func TestCheckPlans_ReportsMistakes(t *testing.T) {
 	require.Contains(t, report, "stale: does not read seats_pkey")
 }
 
+func TestCheckPlans_RequiresTheCommunity(t *testing.T) {
+	t.Parallel()
+	url := migrated(t, `CREATE SCHEMA s;
+CREATE TABLE s.bots (community_id bigint, owner bigint);
+CREATE INDEX bots_owner ON s.bots (owner)`)
+	const byOwner = `SELECT FROM s.bots WHERE owner = $1`
+	uses := []string{"bots_owner"}
+	bots := []string{"bots"}
+	report := strings.Join(stmttest.CheckPlans(t, url, []*stmt.Declaration{
+		{Source: "correct", SQL: byOwner + ` AND community_id = $2`, Uses: uses},
+		{Source: "correct", SQL: byOwner, Uses: uses, CrossesCommunities: bots},
+		{Source: "unbound", SQL: byOwner, Uses: uses},
+		{Source: "others", SQL: byOwner + ` AND community_id <> $2`, Uses: uses},
+		{Source: "stale", SQL: byOwner + ` AND community_id = $2`, Uses: uses, CrossesCommunities: bots},
+	}, 30), "\n")
+	require.NotContains(t, report, "correct")
+	require.Contains(t, report, "unbound: reads bots as bots in every community")
+	require.Contains(t, report, "others: reads bots as bots in every community")
+	require.Contains(t, report, "stale: does not cross communities in bots")
+}
+
 // lookups has a lookup function that Postgres can inline, and one that it cannot.
 const lookups = `
 CREATE SCHEMA s;

@@ -24,7 +24,8 @@ WITH letters AS (DELETE FROM commitlog.dead_letters WHERE community_id = $1 AND 
 gaps AS (DELETE FROM commitlog.gaps WHERE community_id = $1 AND $2::bytea IS NULL)
 INSERT INTO commitlog.purges (consumer, community_id, pubkey, until, last_seq)
 SELECT name, $1, $2, $3, coalesce((SELECT seq FROM commitlog.heads WHERE community_id = $1), 0)
-FROM commitlog.consumers`, stmt.Scans("consumers", "dead_letters", "gaps"))
+FROM commitlog.consumers`, stmt.Scans("consumers", "dead_letters", "gaps"),
+	stmt.ScansCommunity("dead_letters", "gaps"))
 
 type startedPurge struct {
 	Purge
@@ -35,14 +36,16 @@ var sqlStartPurge = stmt.Query3[string, int64, time.Duration, *startedPurge](`
 UPDATE commitlog.purges SET available_at = now() + $3::interval
 WHERE consumer = $1 AND id = $2 AND available_at <= now()
 RETURNING community_id AS community, pubkey, until, `+postgres.Epoch+` AS epoch`,
-	stmt.WallClock("the purge was requested"))
+	stmt.WallClock("the purge was requested"), stmt.CrossesCommunities("purges"))
 
 var sqlPausePurge = stmt.Exec2[string, int64](`
-UPDATE commitlog.purges SET available_at = now() WHERE consumer = $1 AND id = $2`)
+UPDATE commitlog.purges SET available_at = now() WHERE consumer = $1 AND id = $2`,
+	stmt.CrossesCommunities("purges"))
 
 // A failover during the purge may have undone it.
 var sqlFinishPurge = stmt.Exec3[string, int64, int64](`
-DELETE FROM commitlog.purges WHERE consumer = $1 AND id = $2 AND $3 = ` + postgres.Epoch)
+DELETE FROM commitlog.purges WHERE consumer = $1 AND id = $2 AND $3 = `+postgres.Epoch,
+	stmt.CrossesCommunities("purges"))
 
 // Purge tells every service to delete the data of a community, or of a user who asked to vanish
 // from it (NIP-62). It is kept until each consumer acknowledges it.

@@ -153,7 +153,8 @@ ARRAY(
         (SELECT count(*) FROM commitlog.purges WHERE consumer = c.name))
     FROM commitlog.consumers c ORDER BY c.name) AS consumers`,
 	stmt.Scans("audit_records", "consumers", "cursors", "heads"),
-	stmt.Uses("dead_letters_pkey", "entries_pkey", "events_pkey", "purges_pkey"))
+	stmt.Uses("dead_letters_pkey", "entries_pkey", "events_pkey", "purges_pkey"),
+	stmt.CrossesCommunities("dead_letters", "purges"))
 
 // ReadStats returns the size of the log and each consumer's backlog, using one statement. pool must
 // use ingest's role.

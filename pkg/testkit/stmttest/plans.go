@@ -36,6 +36,15 @@ type subject struct {
 	explain string
 	// used holds the tables that some plan has read, and the indexes of those tables.
 	used map[string]bool
+	// crossed holds the tables that some plan has read without a community.
+	crossed map[string]bool
+}
+
+// mayCross reports whether s declares that it finds the rows of any community in a table. A table in both Scans
+// and ScansCommunity is read whole, but only for one community's rows.
+func (s *subject) mayCross(table string) bool {
+	return slices.Contains(s.CrossesCommunities, table) ||
+		slices.Contains(s.Scans, table) && !slices.Contains(s.ScansCommunity, table)
 }
 
 // The values of plan_cache_mode.
@@ -88,6 +97,11 @@ func CheckPlans(tb testing.TB, url string, statements []*stmt.Declaration, sizes
 		for _, name := range slices.Concat(s.Uses, s.ScansCommunity, s.Scans) {
 			if !s.used[name] {
 				p.report(s, "all states", "does not read "+name)
+			}
+		}
+		for _, table := range slices.Concat(s.CrossesCommunities, s.Scans) {
+			if p.perCommunity(table) && s.mayCross(table) && !s.crossed[table] {
+				p.report(s, "all states", "does not cross communities in "+table)
 			}
 		}
 	}
@@ -155,6 +169,7 @@ func (p *planner) prepare(s *subject) {
 	}
 	s.explain = "EXPLAIN (VERBOSE, COSTS OFF, FORMAT JSON) " + execute(name, args)
 	s.used = map[string]bool{}
+	s.crossed = map[string]bool{}
 	p.subjects = append(p.subjects, s)
 }
 
@@ -198,11 +213,26 @@ func (p *planner) explain(s *subject) (problems []string) {
 	scans := plans[0].Plan.scans()
 	for i := range scans {
 		s.used[scans[i].Table] = true
-		if problem := p.judge(s, &scans[i]); problem != "" {
-			problems = append(problems, problem)
-		}
+		problems = append(problems, p.judge(s, &scans[i]), p.judgeIsolation(s, &scans[i]))
 	}
-	return problems
+	return slices.DeleteFunc(problems, func(problem string) bool { return problem == "" })
+}
+
+// perCommunity reports whether each row of a table belongs to a community.
+func (p *planner) perCommunity(table string) bool {
+	return slices.ContainsFunc(p.indexes, func(ix index) bool { return ix.Table == table && ix.PerCommunity })
+}
+
+// judgeIsolation returns a problem if a scan can return the rows of any community without declaring so, or else "".
+func (p *planner) judgeIsolation(s *subject, scan *node) string {
+	if s.lookup != nil || !p.perCommunity(scan.Table) || scan.bindsCommunity() {
+		return ""
+	}
+	s.crossed[scan.Table] = true
+	if s.mayCross(scan.Table) {
+		return ""
+	}
+	return fmt.Sprintf("reads %s as %s in every community", scan.Table, scan.Alias)
 }
 
 // judge returns what is wrong with a scan, or "".

@@ -16,7 +16,12 @@ type node struct {
 	Condition  string `json:"Index Cond"`
 	Filter     string `json:"Filter"`
 	JoinFilter string `json:"Join Filter"`
+	Side       string `json:"Parent Relationship"`
 	Plans      []node `json:"Plans"`
+
+	// narrowedBy holds the filters of the joins that have the node on their inner side, and the filter of a
+	// bitmap scan's parent. A join does not narrow its outer side to one community.
+	narrowedBy string
 }
 
 // scans returns the nodes that read a table, other than by row address. The JoinFilter of each holds
@@ -28,10 +33,15 @@ func (n *node) scans() (list []node) {
 	for i := range n.Plans {
 		child := n.Plans[i]
 		child.JoinFilter += n.JoinFilter
+		child.narrowedBy = n.narrowedBy
+		if child.Side == "Inner" {
+			child.narrowedBy += n.JoinFilter
+		}
 		if strings.HasPrefix(child.Type, "Bitmap") && child.Table == "" {
 			child.Schema = n.Schema
 			child.Table = n.Table
 			child.Alias = n.Alias
+			child.narrowedBy += n.Filter
 		}
 		list = append(list, child.scans()...)
 	}
@@ -81,6 +91,13 @@ func (n *node) lostColumn(ix *index) string {
 		return next
 	}
 	return ""
+}
+
+// bindsCommunity reports whether the scan keeps only rows whose community_id equals some value.
+func (n *node) bindsCommunity() bool {
+	column := `\(?` + regexp.QuoteMeta(n.Alias+"."+communityID) + `( [+-] 0\))?`
+	equality := regexp.MustCompile(`\(` + column + ` = | = ` + column + `\)|NOT \(` + column + ` IS DISTINCT FROM `)
+	return equality.MatchString(n.Condition + n.Filter + n.narrowedBy)
 }
 
 func containsAll(list, wanted []string) bool {

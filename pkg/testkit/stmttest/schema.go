@@ -20,6 +20,8 @@ const ownTables = `(SELECT * FROM pg_class WHERE relkind = 'r' AND relname !~ '^
 type index struct {
 	Schema, Table, Name string
 	Unique, BTree       bool
+	// PerCommunity is true if the table has the column community_id.
+	PerCommunity bool
 	// Columns holds the key's columns or expressions, and Types holds their types.
 	Columns, Types []string
 	Predicate      string
@@ -28,7 +30,8 @@ type index struct {
 func readIndexes(ctx context.Context, conn *pgx.Conn) ([]index, error) {
 	rows, _ := conn.Query(ctx, `
 SELECT t.relnamespace::regnamespace::text AS schema, t.relname AS table, c.relname AS name, i.indisunique AS unique,
-    am.amname = 'btree' AS btree, coalesce(pg_get_expr(i.indpred, t.oid), 'true') AS predicate, key.*
+    am.amname = 'btree' AS btree, coalesce(pg_get_expr(i.indpred, t.oid), 'true') AS predicate, key.*,
+    EXISTS (SELECT FROM pg_attribute WHERE attrelid = t.oid AND attname = 'community_id') AS per_community
 FROM `+ownTables+` JOIN pg_index i ON i.indrelid = t.oid JOIN pg_class c ON c.oid = i.indexrelid
 JOIN pg_am am ON am.oid = c.relam
 CROSS JOIN LATERAL (

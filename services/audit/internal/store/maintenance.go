@@ -39,7 +39,7 @@ var sqlExpireKeys = stmt.Exec1[time.Duration](`
 DELETE FROM audit.recent_keys WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM audit.recent_keys WHERE created_at < (SELECT public.confirmed_now()) - $1::interval
     LIMIT 10000))`,
-	stmt.Uses("recent_keys_time"))
+	stmt.Uses("recent_keys_time"), stmt.CrossesCommunities("recent_keys"))
 
 var (
 	sqlPrune = stmt.Query1[tenant.ID, bool](`SELECT audit.prune($1)`)

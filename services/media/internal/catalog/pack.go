@@ -42,7 +42,7 @@ WHERE (community_id, name) = (
         SELECT community_id + 0 FROM media.repositories WHERE repack_at <= now() GROUP BY 1 ORDER BY random() LIMIT 1)
     ORDER BY repack_at LIMIT 1 FOR UPDATE SKIP LOCKED)
 RETURNING community_id AS community, name`, stmt.Uses("repositories_repack"),
-	stmt.WallClock("a repack loses nothing"))
+	stmt.WallClock("a repack loses nothing"), stmt.CrossesCommunities("repositories"))
 
 type finishRepackArgs struct {
 	Community tenant.ID

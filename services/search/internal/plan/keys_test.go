@@ -43,7 +43,12 @@ func TestShapes_KeepTheirKeys(t *testing.T) {
 		if s.Outside {
 			uses = []string{uses[0], "events_outside"}
 		}
-		list = append(list, &stmt.Declaration{Source: s.String(), SQL: statementOf(s).sql, Uses: uses})
+		declared := &stmt.Declaration{Source: s.String(), SQL: statementOf(s).sql, Uses: uses}
+		if s.Driver == DriverTag {
+			// A tag's key is salted for its community. The lookup of each candidate's event binds the community.
+			declared.CrossesCommunities = []string{"event_tags"}
+		}
+		list = append(list, declared)
 	}
 	sizes := []int{30, 1000}
 	if *sweep {

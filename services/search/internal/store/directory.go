@@ -67,7 +67,8 @@ FROM (
     ORDER BY w.rank LIMIT 1
 ) AS h
 CROSS JOIN ingest.communities_by_id(h.community_id) AS c`,
-	stmt.Uses("community_hosts_community", "community_members_owners"), stmt.ScansCommunity("blocked_networks"))
+	stmt.Uses("community_hosts_community", "community_members_owners"), stmt.ScansCommunity("blocked_networks"),
+	stmt.CrossesCommunities("community_hosts"))
 
 // CommunityByHost returns the community for the first registered host and reports whether it found
 // one. hosts must be normalized and in order of preference.

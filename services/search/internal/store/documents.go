@@ -97,7 +97,7 @@ DELETE FROM search.documents WHERE ctid = ANY (ARRAY(
 
 var sqlPendingWork = stmt.Query0[bool](`
 SELECT EXISTS (SELECT FROM search.deletions) OR EXISTS (SELECT FROM search.rebuilds)`,
-	stmt.Uses("deletions_pkey", "rebuilds_pkey"))
+	stmt.Uses("deletions_pkey", "rebuilds_pkey"), stmt.CrossesCommunities("deletions", "rebuilds"))
 
 type takeDeletionsRow struct {
 	Community tenant.ID
@@ -116,7 +116,7 @@ WITH oldest AS MATERIALIZED (
     RETURNING community_id, ord, seq, id
 )
 SELECT coalesce(min(community_id), 0) AS community, array_agg(ord) AS ords, array_agg(seq) AS seqs,
-    array_agg(id) AS ids FROM taken`, stmt.Uses("deletions_pkey"))
+    array_agg(id) AS ids FROM taken`, stmt.Uses("deletions_pkey"), stmt.CrossesCommunities("deletions"))
 
 var sqlEditedDocuments = stmt.Query2[tenant.ID, [][]byte, []int64](`
 SELECT array_agg(seq) FROM search.documents WHERE edit_id = ANY ($2) AND community_id + 0 = $1`,

@@ -27,7 +27,7 @@ type lockRebuildRow struct {
 
 var sqlLockRebuild = stmt.Query0[lockRebuildRow](`
 SELECT community_id, ord FROM search.rebuilds ORDER BY community_id LIMIT 1 FOR UPDATE SKIP LOCKED`,
-	stmt.Uses("rebuilds_pkey"))
+	stmt.Uses("rebuilds_pkey"), stmt.CrossesCommunities("rebuilds"))
 
 type rebuildPageRow struct {
 	Ords []int64
@@ -62,7 +62,8 @@ SELECT coalesce(max(scanned), 0) AS scanned, count(*) = 0 AS done FROM search.re
 var sqlRebuildingHosts = stmt.Query0[string](`
 SELECT h.host FROM search.rebuilds r CROSS JOIN LATERAL (
     SELECT host FROM ingest.community_hosts WHERE community_id = r.community_id AND is_primary LIMIT 1) AS h
-ORDER BY r.community_id`, stmt.Uses("rebuilds_pkey", "community_hosts_community"))
+ORDER BY r.community_id`, stmt.Uses("rebuilds_pkey", "community_hosts_community"),
+	stmt.CrossesCommunities("rebuilds"))
 
 var sqlCountEvents = stmt.Query2[tenant.ID, int, int64](`
 SELECT count(*) FROM (SELECT FROM ingest.events WHERE community_id = $1 AND public.whole_community(community_id)

@@ -122,7 +122,7 @@ var unreadText string
 var sqlUnread = stmt.Query[unreadArgs, unreadRow](unreadText,
 	stmt.Fragments(unreadLimits), stmt.Fragments(unreadFragments),
 	stmt.Uses("channel_members_pubkey", "group_members_pubkey", "read_positions_rewound", "event_tags_key",
-		"events_author", "events_arrival", "replies_arrival"))
+		"events_author", "events_arrival", "replies_arrival"), stmt.CrossesCommunities("event_tags"))
 
 // Unread summarizes what r, which has one key, has not read. channels, unless nil, limits the result
 // to those h values.

@@ -29,7 +29,7 @@ SELECT r.id, d.owner, r.trigger
 FROM (SELECT * FROM workflow.runs WHERE chain = $3 UNION ALL SELECT * FROM workflow.runs WHERE id = $3) AS r
 CROSS JOIN workflow.definitions_by_key(r.definition) AS d
 WHERE d.community_id = $1 AND d.id = $2 ORDER BY r.created_at DESC LIMIT 1`,
-	stmt.Uses("runs_chain"))
+	stmt.Uses("runs_chain"), stmt.CrossesCommunities("definitions", "runs"))
 
 // Origin returns the origin of a request with the header c. If the caller is in another community, the origin has
 // the right number of runs, but names no people.

@@ -17,7 +17,7 @@ import (
 )
 
 var sqlClearOutbox = stmt.Exec2[uuid.UUID, int](`
-UPDATE workflow.runs SET outbox = NULL WHERE id = $1 AND revision = $2`)
+UPDATE workflow.runs SET outbox = NULL WHERE id = $1 AND revision = $2`, stmt.CrossesCommunities("runs"))
 
 // advance performs one transition of a run, or returns how long to wait until one is due.
 func (e *Engine) advance(ctx context.Context, job advanceArgs, attempt int) (wait time.Duration, err error) {

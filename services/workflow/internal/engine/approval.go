@@ -73,7 +73,7 @@ WHERE ref = $1 RETURNING status, coalesce(encode(decided_by, 'hex'), '') AS appr
 var sqlRunAwaiting = stmt.Query1[string, advanceArgs](`
 SELECT r.id AS run, r.revision FROM workflow.approvals a
 CROSS JOIN workflow.runs_by_id(a.run_id) AS r
-WHERE a.ref = decode($1, 'hex') AND r.status = 'waiting_approval'`)
+WHERE a.ref = decode($1, 'hex') AND r.status = 'waiting_approval'`, stmt.CrossesCommunities("runs"))
 
 // requestApproval suspends the run. The request goes through the outbox, so that the approval
 // exists before any client sees it.

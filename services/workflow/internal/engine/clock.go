@@ -31,7 +31,7 @@ type scheduleRow struct {
 var sqlSchedulesAfter = stmt.Query1[time.Time, scheduleRow](`
 SELECT key, version, next_fire_at FROM workflow.definitions
 WHERE public.by_deadline(next_fire_at) AND next_fire_at > $1`,
-	stmt.Uses("definitions_due"), stmt.WallClock("only moves a time back"))
+	stmt.Uses("definitions_due"), stmt.WallClock("only moves a time back"), stmt.CrossesCommunities("definitions"))
 
 // Resets returns what resumes jobs and schedules after a clock that was ahead has been corrected.
 func (e *Engine) Resets() []clock.Reset {

@@ -88,7 +88,8 @@ type chainRow struct {
 // sqlChain returns the chain of run $1 and its size. A run that no event triggered starts its own chain.
 var sqlChain = stmt.Query1[uuid.UUID, chainRow](`
 SELECT c.id, (SELECT count(*) FROM workflow.runs WHERE chain = c.id) AS runs
-FROM (SELECT coalesce((SELECT chain FROM workflow.runs WHERE id = $1), $1) AS id) c`, stmt.Uses("runs_chain"))
+FROM (SELECT coalesce((SELECT chain FROM workflow.runs WHERE id = $1), $1) AS id) c`, stmt.Uses("runs_chain"),
+	stmt.CrossesCommunities("runs"))
 
 var sqlThreadPosition = stmt.Query2[tenant.ID, string, workflow.Trigger](`
 SELECT encode(root_id, 'hex') AS root_id, encode(parent_id, 'hex') AS parent_id FROM workflow.replies

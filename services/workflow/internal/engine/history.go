@@ -144,7 +144,7 @@ type runsArgs struct {
 
 var sqlRuns = stmt.Query[runsArgs, *runRow](
 	selectRuns+`definition = @definition AND (created_at, id) < (@before, @before_id) ORDER BY created_at DESC, id DESC
-    LIMIT @limit`, stmt.Uses("runs_history"))
+    LIMIT @limit`, stmt.Uses("runs_history"), stmt.CrossesCommunities("runs"))
 
 // Runs returns up to limit runs that precede the cursor. The zero cursor selects the newest runs.
 func (h *History) Runs(ctx context.Context, cursor api.RunCursor, limit int) (api.RunList, error) {
@@ -190,7 +190,8 @@ type runQueryArgs struct {
 	ID         uuid.UUID
 }
 
-var sqlRun = stmt.Query[runQueryArgs, *runRow](selectRuns + `id = @id AND definition IS NOT DISTINCT FROM @definition`)
+var sqlRun = stmt.Query[runQueryArgs, *runRow](selectRuns+`id = @id AND definition IS NOT DISTINCT FROM @definition`,
+	stmt.CrossesCommunities("runs"))
 
 // Run returns one run, or a fault.NotFound error.
 func (h *History) Run(ctx context.Context, id uuid.UUID) (api.Run, error) {

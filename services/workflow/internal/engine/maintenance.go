@@ -48,21 +48,24 @@ AND NOT EXISTS (SELECT FROM workflow.runs r WHERE r.definition = t.definition AN
 )
 
 var sqlPruneRuns = stmt.Query1[clock.Time, sweep.Batch](
-	sweep.Delete("runs", `completed_at < $1 AND NOT public.is_backdated(completed_at, $1)`), stmt.Uses("runs_completed"))
+	sweep.Delete("runs", `completed_at < $1 AND NOT public.is_backdated(completed_at, $1)`), stmt.Uses("runs_completed"),
+	stmt.CrossesCommunities("runs"))
 
 var sqlPruneRunsOfDeleted = stmt.Query0[sweep.Batch](
-	sweep.Delete("runs", whereRunOfDeleted), stmt.Scans("definitions"), stmt.Uses("runs_history"))
+	sweep.Delete("runs", whereRunOfDeleted), stmt.Scans("definitions"), stmt.Uses("runs_history"),
+	stmt.CrossesCommunities("runs"))
 
 var sqlPruneDefinitions = stmt.Query0[sweep.Batch](
 	sweep.Delete("definitions", whereDeleted), stmt.Scans("definitions"))
 
 var sqlPruneVersions = stmt.Query1[clock.Time, sweep.Batch](
-	sweep.Delete("versions", whereUnusedVersion), stmt.Scans("versions"), stmt.Uses("runs_history"))
+	sweep.Delete("versions", whereUnusedVersion), stmt.Scans("versions"), stmt.Uses("runs_history"),
+	stmt.CrossesCommunities("definitions", "runs"))
 
 var sqlPurgeRuns = stmt.Query[sweep.Scope, sweep.Batch](
 	sweep.Delete("runs", wherePurgedRun),
 	stmt.Uses("approvals_run_id_step_index_key", "runs_history"), stmt.ScansCommunity("definitions"),
-	stmt.WallClock("the time is that of the request"))
+	stmt.WallClock("the time is that of the request"), stmt.CrossesCommunities("runs"))
 
 var sqlPurgeDefinitions = stmt.Query[sweep.Scope, sweep.Batch](
 	sweep.Delete("definitions", wherePurgedDefinition),
@@ -81,7 +84,8 @@ func (e *Engine) Tick(ctx context.Context) error {
 }
 
 var sqlPendingCommunities = stmt.Query0[tenant.ID](`
-SELECT DISTINCT community_id FROM workflow.runs WHERE status = 'pending'`, stmt.Uses("runs_pending"))
+SELECT DISTINCT community_id FROM workflow.runs WHERE status = 'pending'`, stmt.Uses("runs_pending"),
+	stmt.CrossesCommunities("runs"))
 
 // tick fires due schedules. It also starts pending runs, in case a replica crashed just after
 // inserting one or a purge freed a slot.

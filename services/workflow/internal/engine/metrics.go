@@ -21,7 +21,7 @@ var sqlCountUnfinished = stmt.Query0[countUnfinishedRow](`
 SELECT s.status, count(r.id) AS count
 FROM unnest('{pending,running,waiting,waiting_approval}'::text[]) AS s (status)
 LEFT JOIN workflow.runs r ON r.status = s.status AND r.completed_at IS NULL
-GROUP BY s.status`, stmt.Uses("runs_unfinished"))
+GROUP BY s.status`, stmt.Uses("runs_unfinished"), stmt.CrossesCommunities("runs"))
 
 type metrics struct {
 	runs, skips, jobErrors metric.Int64Counter

@@ -21,7 +21,7 @@ import (
 var sqlListSecrets = stmt.Query1[uuid.UUID, api.WorkflowSecret](`
 SELECT name, origin, floor(extract(epoch FROM updated_at))::bigint AS updated_at
 FROM workflow.secrets WHERE definition = $1 AND`+isTrusted+`
-ORDER BY name`, stmt.Uses("secrets_pkey"))
+ORDER BY name`, stmt.Uses("secrets_pkey"), stmt.CrossesCommunities("definitions"))
 
 type readSecretsRow struct {
 	Name   string
@@ -31,7 +31,7 @@ type readSecretsRow struct {
 
 var sqlReadSecrets = stmt.Query2[uuid.UUID, []string, readSecretsRow](`
 SELECT name, origin, value FROM workflow.secrets WHERE definition = $1 AND name = ANY ($2) AND`+isTrusted,
-	stmt.Uses("secrets_pkey"))
+	stmt.Uses("secrets_pkey"), stmt.CrossesCommunities("definitions"))
 
 // isTrusted is false for a secret that a revoked session has set. A secret can decide who receives a request, and
 // nobody can read it in order to recognize it, so it must be set again.
@@ -39,7 +39,8 @@ const isTrusted = `
     NOT workflow.is_revoked((SELECT community_id FROM workflow.definitions WHERE key = $1), made_by)`
 
 // sqlLockDefinition keeps the count in sqlPutSecret exact.
-var sqlLockDefinition = stmt.Exec1[uuid.UUID](`SELECT FROM workflow.definitions WHERE key = $1 FOR NO KEY UPDATE`)
+var sqlLockDefinition = stmt.Exec1[uuid.UUID](`SELECT FROM workflow.definitions WHERE key = $1 FOR NO KEY UPDATE`,
+	stmt.CrossesCommunities("definitions"))
 
 type putSecretArgs struct {
 	Key        uuid.UUID

@@ -37,7 +37,7 @@ var sqlByWebhook = stmt.Query3[tenant.ID, uuid.UUID, []byte, *liveWorkflow](
 
 var sqlStillDue = stmt.Query2[[]uuid.UUID, time.Time, *liveWorkflow](
 	selectWorkflows+`key = ANY ($1) AND next_fire_at <= $2 ORDER BY array_position($1, key)`,
-	stmt.WallClock("resetSchedules undoes an early run"))
+	stmt.WallClock("resetSchedules undoes an early run"), stmt.CrossesCommunities("definitions"))
 
 var sqlByTrigger = stmt.Query3[[]int64, []int64, []string, *liveWorkflow](`
 SELECT w.* FROM (SELECT DISTINCT * FROM unnest($1::bigint[], $2::bigint[], $3::text[]) AS q (community, channel, type))
@@ -78,7 +78,8 @@ SELECT key FROM (
     FROM workflow.live_definitions WHERE public.by_deadline(next_fire_at) AND next_fire_at <= $1
 ) AS due WHERE round <= $3
 ORDER BY row_number() OVER (PARTITION BY community_id ORDER BY round, next_fire_at), next_fire_at LIMIT $2`,
-	stmt.Uses("definitions_due"), stmt.WallClock("resetSchedules undoes an early run"))
+	stmt.Uses("definitions_due"), stmt.WallClock("resetSchedules undoes an early run"),
+	stmt.CrossesCommunities("definitions"))
 
 type recordSkipArgs struct {
 	Workflow  uuid.UUID
@@ -182,7 +183,8 @@ func (s *starter) skip(w *liveWorkflow, t *workflow.Trigger, reason *failure) *f
 	return reason
 }
 
-var sqlPayloadHash = stmt.Query1[uuid.UUID, []byte](`SELECT payload_hash FROM workflow.runs WHERE id = $1`)
+var sqlPayloadHash = stmt.Query1[uuid.UUID, []byte](`SELECT payload_hash FROM workflow.runs WHERE id = $1`,
+	stmt.CrossesCommunities("runs"))
 
 // start inserts a pending run with the given ID, unless it exists. If the trigger is skipped, start
 // records and returns the reason. payloadHash is nil except for webhooks.
@@ -386,7 +388,7 @@ func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
 }
 
 var sqlChainLength = stmt.Query1[uuid.UUID, int](`
-SELECT count(*) FROM workflow.runs WHERE chain = $1`, stmt.Uses("runs_chain"))
+SELECT count(*) FROM workflow.runs WHERE chain = $1`, stmt.Uses("runs_chain"), stmt.CrossesCommunities("runs"))
 
 // joinCallerChain applies a workflow.ChainHeader to t. At a loop limit, it records and returns the
 // reason. The header needs no signature: the caller knows the hook's secret, and gains nothing that
@@ -463,7 +465,7 @@ type rescheduleArgs struct {
 
 var sqlReschedule = stmt.Exec[rescheduleArgs](`
 UPDATE workflow.definitions SET next_fire_at = @next WHERE key = @key AND version = @version
-    AND next_fire_at = @next_fire_at`)
+    AND next_fire_at = @next_fire_at`, stmt.CrossesCommunities("definitions"))
 
 func (s *starter) fire(ctx context.Context, w *liveWorkflow, now time.Time) error {
 	d, err := s.definition(ctx, w.Key, w.Version)

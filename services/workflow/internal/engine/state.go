@@ -16,7 +16,8 @@ import (
 
 // sqlSuspend returns whether the session that made the workflow was revoked, which suspends it too.
 var sqlSuspend = stmt.Query2[uuid.UUID, bool, bool](`
-UPDATE workflow.definitions SET suspended = $2 WHERE key = $1 RETURNING workflow.is_revoked(community_id, made_by)`)
+UPDATE workflow.definitions SET suspended = $2 WHERE key = $1 RETURNING workflow.is_revoked(community_id, made_by)`,
+	stmt.CrossesCommunities("definitions"))
 
 var errMakerRevoked = fault.New(fault.Restricted,
 	"the session that saved this workflow was revoked, or its owner was removed; "+

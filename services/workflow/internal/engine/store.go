@@ -58,7 +58,7 @@ SELECT r.revision, r.status, r.state, r.trigger, r.step_started_at, r.outbox, r.
     r.person, (SELECT overrides FROM workflow.quotas WHERE community_id = r.community_id) AS quotas
 FROM workflow.runs r
 CROSS JOIN workflow.definitions_by_key(r.definition) AS d
-WHERE r.id = $1`)
+WHERE r.id = $1`, stmt.CrossesCommunities("definitions", "runs"))
 
 type saveRunArgs struct {
 	ID            uuid.UUID
@@ -75,7 +75,7 @@ var sqlSaveRun = stmt.Exec[saveRunArgs](`
 UPDATE workflow.runs SET revision = revision + 1, status = @status, state = @state, outbox = @outbox,
     step_started_at = @step_started_at, trigger = coalesce(@final_trigger, trigger),
     completed_at = CASE WHEN @final_trigger IS NOT NULL THEN now() END
-WHERE id = @id AND revision = @revision`)
+WHERE id = @id AND revision = @revision`, stmt.CrossesCommunities("runs"))
 
 // sqlLockSlots serializes a community's starts of runs. Take it before locking any run. The two-key form
 // cannot collide with ingest's locks.
@@ -107,7 +107,7 @@ WHERE id = ANY (ARRAY(
     ORDER BY coalesce(running.runs, 0) + row_number() OVER (PARTITION BY waiting.person ORDER BY oldest.created_at),
         oldest.created_at
     LIMIT (SELECT slots FROM free)))
-RETURNING id AS run, revision`, stmt.Uses("runs_pending", "runs_running"))
+RETURNING id AS run, revision`, stmt.Uses("runs_pending", "runs_running"), stmt.CrossesCommunities("runs"))
 
 // errStale means that another transaction has advanced or deleted the run.
 var errStale = errors.New("run changed concurrently")

@@ -38,7 +38,7 @@ const (
 // updates: ingest suspends a webhook under the community lock, for which the holder's message may be waiting.
 var sqlLockHook = stmt.Query1[uuid.UUID, bool](`
 SELECT true FROM workflow.webhooks w, pg_advisory_xact_lock(hashtext('workflow.webhook'), hashtext($1::uuid::text))
-WHERE w.id = $1 FOR KEY SHARE OF w`)
+WHERE w.id = $1 FOR KEY SHARE OF w`, stmt.CrossesCommunities("webhooks"))
 
 type reserveArgs struct {
 	ID      uuid.UUID
@@ -62,7 +62,7 @@ WITH reserved AS (
     RETURNING event_time
 )
 UPDATE workflow.webhooks SET last_event_time = event_time FROM reserved WHERE id = @id`,
-	stmt.WallClock("at worst, a retry posts twice"))
+	stmt.WallClock("at worst, a retry posts twice"), stmt.CrossesCommunities("webhooks"))
 
 type readDeliveryArgs struct {
 	Webhook  uuid.UUID
@@ -76,14 +76,15 @@ var sqlReadDelivery = stmt.Query[readDeliveryArgs, reservation](`
 SELECT d.nonce, d.event_time, d.posted, (
     SELECT root FROM workflow.live_webhook_threads WHERE webhook = @webhook AND key = @thread
         AND (NOT resolved OR @resolved)) AS root
-FROM workflow.webhook_deliveries d WHERE d.webhook = @webhook AND d.key = @key`)
+FROM workflow.webhook_deliveries d WHERE d.webhook = @webhook AND d.key = @key`,
+	stmt.CrossesCommunities("webhooks"))
 
 var sqlFinish = stmt.Exec3[uuid.UUID, []byte, time.Duration](`
 WITH finished AS (
     UPDATE workflow.webhook_deliveries SET posted = true, expires_at = now() + $3::interval
     WHERE webhook = $1 AND key = $2
 )
-UPDATE workflow.webhooks SET last_posted_at = now() WHERE id = $1`)
+UPDATE workflow.webhooks SET last_posted_at = now() WHERE id = $1`, stmt.CrossesCommunities("webhooks"))
 
 type saveThreadArgs struct {
 	ID           uuid.UUID

@@ -90,7 +90,8 @@ SELECT id, name, creator, floor(extract(epoch FROM created_at))::bigint AS creat
 FROM workflow.webhooks WHERE community_id = $1 AND channel_id = $2 ORDER BY webhooks.created_at, id`,
 	stmt.Uses("webhooks_channel"))
 
-var sqlRevoke = stmt.Exec1[uuid.UUID](`DELETE FROM workflow.webhooks WHERE id = $1`)
+var sqlRevoke = stmt.Exec1[uuid.UUID](`DELETE FROM workflow.webhooks WHERE id = $1`,
+	stmt.CrossesCommunities("webhooks"))
 
 var (
 	errNoChannel = fault.New(fault.NotFound, "channel not found")

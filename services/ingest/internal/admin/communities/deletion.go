@@ -39,7 +39,8 @@ FROM (
     SELECT * FROM ingest.community_deletions WHERE request_id = $1
     UNION ALL SELECT * FROM ingest.community_deletions WHERE community_id = $2
 ) AS d
-ORDER BY request_id = $1 DESC LIMIT 1`, stmt.Uses("purges_community"))
+ORDER BY request_id = $1 DESC LIMIT 1`, stmt.Uses("purges_community"),
+	stmt.CrossesCommunities("community_deletions", "purges"))
 
 var sqlRequestDeletion = stmt.Exec3[string, tenant.ID, nostr.PubKey](`
 INSERT INTO ingest.community_deletions (request_id, community_id, uuid, owner, hosts)

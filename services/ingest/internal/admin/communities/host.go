@@ -24,7 +24,7 @@ type hostsRow struct {
 // A host without a community is retired.
 var sqlHosts = stmt.Query1[[]string, hostsRow](`
 SELECT host, coalesce(community_id, 0) AS community, is_primary FROM ingest.community_hosts
-WHERE host = ANY($1::text[])`)
+WHERE host = ANY($1::text[])`, stmt.CrossesCommunities("community_hosts"))
 
 var sqlCountHosts = stmt.Query1[tenant.ID, int](`
 SELECT count(*) FROM ingest.community_hosts WHERE community_id = $1`, stmt.Uses("community_hosts_community"))
@@ -41,7 +41,8 @@ var sqlRemoveAlias = stmt.Exec2[string, tenant.ID](`
 DELETE FROM ingest.community_hosts WHERE host = $1 AND community_id = $2 AND NOT is_primary`)
 
 var sqlReleaseHost = stmt.Exec1[string](`
-DELETE FROM ingest.community_hosts WHERE host = $1 AND community_id IS NULL`)
+DELETE FROM ingest.community_hosts WHERE host = $1 AND community_id IS NULL`,
+	stmt.CrossesCommunities("community_hosts"))
 
 // MaxHosts is the maximum number of hosts per community. Authentication compares the client's relay
 // URL with each one.

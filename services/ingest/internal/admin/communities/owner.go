@@ -22,7 +22,7 @@ var sqlCountOwned = stmt.Query1[nostr.PubKey, int](`
 SELECT count(*) FROM ingest.community_members m
 JOIN ingest.communities_by_id(m.community_id) AS c ON c.deleting_at IS NULL
 WHERE m.pubkey = $1 AND m.role = 'owner' AND NOT `+access.HasBan("m.community_id", "$1"),
-	stmt.Uses("community_members_owner"))
+	stmt.Uses("community_members_owner"), stmt.CrossesCommunities("community_members"))
 
 var sqlFirstOwner = stmt.Query1[tenant.ID, []byte](`
 SELECT pubkey FROM ingest.community_members m

@@ -26,10 +26,11 @@ WHERE d.request_id = (
     WHERE finished_at IS NULL AND (lease_holder = $1 OR lease_until < now())
     ORDER BY requested_at, request_id LIMIT 1 FOR UPDATE SKIP LOCKED)
 RETURNING d.request_id, d.community_id AS community`, stmt.Uses("community_deletions_open"),
-	stmt.WallClock("the deletion was requested"))
+	stmt.WallClock("the deletion was requested"), stmt.CrossesCommunities("community_deletions"))
 
 var sqlAddRemoved = stmt.Exec2[string, int](`
-UPDATE ingest.community_deletions SET removed = removed + $2 WHERE request_id = $1`)
+UPDATE ingest.community_deletions SET removed = removed + $2 WHERE request_id = $1`,
+	stmt.CrossesCommunities("community_deletions"))
 
 // The community's hosts remain and become retired.
 var sqlDropCommunity = stmt.Exec1[tenant.ID](`DELETE FROM ingest.communities WHERE id = $1`)
@@ -37,7 +38,7 @@ var sqlDropCommunity = stmt.Exec1[tenant.ID](`DELETE FROM ingest.communities WHE
 var sqlFinishDeletion = stmt.Query2[string, string, tenant.ID](`
 UPDATE ingest.community_deletions SET finished_at = now()
 WHERE request_id = $1 AND finished_at IS NULL AND lease_holder = $2
-RETURNING community_id`, stmt.Uses("community_deletions_open"))
+RETURNING community_id`, stmt.Uses("community_deletions_open"), stmt.CrossesCommunities("community_deletions"))
 
 // purgeStatements each delete up to $2 rows of community $1. Referencing rows go before referenced
 // ones, to avoid unbounded cascades.

@@ -39,7 +39,8 @@ SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at AS crea
 FROM ingest.community_members m
 JOIN ingest.communities_by_id(m.community_id) AS c ON c.deleting_at IS NULL
 WHERE m.pubkey = $1 AND m.role = 'owner' AND NOT `+access.HasBan("c.id", "$1")+`
-ORDER BY c.id LIMIT $2`, stmt.Uses("community_hosts_community", "community_members_owner"))
+ORDER BY c.id LIMIT $2`, stmt.Uses("community_hosts_community", "community_members_owner"),
+	stmt.CrossesCommunities("community_members"))
 
 // maxListedOwned is the maximum number of communities that ListOwned returns.
 const maxListedOwned = 1000

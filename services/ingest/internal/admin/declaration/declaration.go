@@ -46,7 +46,7 @@ var sqlDeclared = stmt.Query0[declaredRow](`
 SELECT c.id, (SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id
     ORDER BY h.is_primary DESC, h.host LIMIT 1) AS host
 FROM ingest.communities c WHERE c.declared_in <> '' AND c.deleting_at IS NULL AND NOT `+hasMoved,
-	stmt.Scans("communities", "departures"), stmt.Uses("community_hosts_community"))
+	stmt.Scans("communities", "departures"), stmt.Uses("community_hosts_community"), stmt.ScansCommunity("departures"))
 
 // Server serves api.ApplyDeclaration. It is safe for concurrent use.
 type Server struct {

@@ -33,7 +33,7 @@ SELECT p.host, p.conflict FROM ingest.declaration_problems p
 WHERE p.conflict <> '' OR `+isRecent+` AND (
     SELECT c.archived_at IS NULL AND c.declared_in = '' FROM ingest.communities c
     WHERE c.id = (SELECT h.community_id FROM ingest.community_hosts h WHERE h.host = p.host))`,
-	stmt.Scans("declaration_problems"))
+	stmt.Scans("declaration_problems"), stmt.CrossesCommunities("community_hosts"))
 
 // recordProblems replaces the problems of the previous declaration with those of this one.
 func (s *Server) recordProblems(ctx context.Context, applied []api.AppliedCommunity) error {

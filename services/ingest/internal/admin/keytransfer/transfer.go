@@ -51,7 +51,7 @@ SELECT EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND pubkey = $2
 var sqlServesHost = stmt.Query2[tenant.ID, []string, bool](`
 SELECT coalesce((SELECT community_id = $1 FROM ingest.community_hosts
     WHERE host = ANY ($2::text[]) AND num_nulls(community_id) = 0 ORDER BY array_position($2, host::text) LIMIT 1),
-    false)`)
+    false)`, stmt.CrossesCommunities("community_hosts"))
 
 // Rejections of a transfer.
 var (

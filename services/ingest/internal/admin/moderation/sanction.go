@@ -82,7 +82,8 @@ var sqlExpiredBans = stmt.Query1[int, tenant.ID](`
 SELECT community_id FROM (
     SELECT * FROM ingest.banned_pubkeys
     WHERE public.by_deadline(expires_at) AND expires_at <= (SELECT public.confirmed_now()) OFFSET 0
-) AS due GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`, stmt.Uses("banned_pubkeys_expiry"))
+) AS due GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`, stmt.Uses("banned_pubkeys_expiry"),
+	stmt.CrossesCommunities("banned_pubkeys"))
 
 // The limit keeps the events about the returning members within one bus message.
 var sqlDeleteExpiredBans = stmt.Query1[tenant.ID, nostr.PubKey](`
@@ -96,7 +97,7 @@ var sqlPruneTimeouts = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.timeouts WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.timeouts
     WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED))`, stmt.Uses("timeouts_expiry"))
+    FOR UPDATE SKIP LOCKED))`, stmt.Uses("timeouts_expiry"), stmt.CrossesCommunities("timeouts"))
 
 var (
 	// ModeratorsOnly rejects an actor who is not an owner or admin.

@@ -74,7 +74,7 @@ FROM (
         WHERE u.pubkey = k.pubkey AND u.community_id = @community AND u.uploaded_at > '-infinity' OFFSET 0) AS u (size)
 ) AS uploads`,
 	stmt.Uses("events_author", "uploads_pubkey", "uploads_pkey", "names_pkey"), stmt.Scans("purges"),
-	stmt.ScansCommunity("erasures"))
+	stmt.ScansCommunity("erasures"), stmt.ScansCommunity("purges"))
 
 var (
 	errHeld = fault.New(fault.Restricted,

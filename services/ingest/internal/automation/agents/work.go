@@ -31,7 +31,8 @@ var sqlPrune = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.turns WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.turns WHERE public.by_deadline(created_at) AND created_at < $1
         AND NOT public.is_backdated(created_at, $1)
-    ORDER BY created_at LIMIT $2 FOR UPDATE SKIP LOCKED))`, stmt.Uses("turns_age"))
+    ORDER BY created_at LIMIT $2 FOR UPDATE SKIP LOCKED))`, stmt.Uses("turns_age"),
+	stmt.CrossesCommunities("turns"))
 
 // isOverdue is true if turn t has a notice to post, or has lost its last attempt. The index turns_overdue
 // repeats maxAttempts.

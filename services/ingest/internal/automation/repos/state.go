@@ -36,7 +36,7 @@ SELECT r.community_id AS community, r.name, ch.h AS channel FROM (
 ) AS r
 CROSS JOIN ingest.channels_by_id(r.community_id, r.channel_id) AS ch
 JOIN ingest.communities_by_id(r.community_id) AS c ON c.deleting_at IS NULL
-LIMIT $2`, stmt.Scans("relay_keys"), stmt.Uses("repositories_state"))
+LIMIT $2`, stmt.Scans("relay_keys"), stmt.Uses("repositories_state"), stmt.CrossesCommunities("repositories"))
 
 type takeStateArgs struct {
 	Community tenant.ID

@@ -42,8 +42,8 @@ var sqlLockApproval = stmt.Query3[tenant.ID, nostr.ID, nostr.PubKey, lockApprova
 SELECT a.run_id, d.h, a.approver, role,
     CASE WHEN a.status = 'pending' AND a.expires_at <= now() THEN 'expired' ELSE a.status END AS status,
     EXISTS (SELECT FROM unnest(a.excluded) AS x (key)
-        WHERE coalesce(` + access.OwnerOf("$1", "x.key") + `, ` + access.CurrentKey("$1", "x.key") + `)
-            = coalesce(` + access.OwnerOf("$1", "$3") + `, $3)) AS is_excluded,
+        WHERE coalesce(`+access.OwnerOf("$1", "x.key")+`, `+access.CurrentKey("$1", "x.key")+`)
+            = coalesce(`+access.OwnerOf("$1", "$3")+`, $3)) AS is_excluded,
     EXISTS (SELECT FROM ingest.group_members g
         WHERE g.community_id = $1 AND g.handle = substring(a.approver, '^group:(.*)')
             AND g.pubkey = $3 AND g.added_at < a.created_at) AS in_group
@@ -52,7 +52,7 @@ CROSS JOIN workflow.runs_by_id(a.run_id) AS r
 CROSS JOIN workflow.live_definitions_by_key(r.definition) AS d
 CROSS JOIN workflow.channel_role($1, d.channel_id, $3, false) AS role
 WHERE a.ref = $2 AND d.community_id = $1 AND role IS NOT NULL
-FOR UPDATE OF a`)
+FOR UPDATE OF a`, stmt.CrossesCommunities("definitions", "runs"))
 
 type decideArgs struct {
 	Ref     nostr.ID

@@ -41,7 +41,7 @@ var sqlInsertRun = stmt.Exec3[uuid.UUID, uuid.UUID, workflow.Trigger](`
 INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author, person)
 SELECT $1, community_id, key, version, $3, owner, workflow.person(community_id, owner)
 FROM workflow.definitions WHERE key = $2
-ON CONFLICT DO NOTHING`)
+ON CONFLICT DO NOTHING`, stmt.CrossesCommunities("definitions"))
 
 // trigger is the payload of kind 46020.
 type trigger struct {

@@ -56,7 +56,7 @@ var sqlPruneInvites = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.channel_invites WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.channel_invites
     WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED))`, stmt.Uses("channel_invites_expiry"))
+    FOR UPDATE SKIP LOCKED))`, stmt.Uses("channel_invites_expiry"), stmt.CrossesCommunities("channel_invites"))
 
 const (
 	// MaxInviteTTL is the default and maximum lifetime of an invite.

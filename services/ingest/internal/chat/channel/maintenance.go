@@ -24,7 +24,7 @@ const sweptCommunities = 16
 
 var sqlChannelsDue = stmt.Query1[int, policy.ChannelKey](`
 SELECT community_id AS community, h FROM ingest.channels WHERE snapshot_due ORDER BY community_id, id LIMIT $1`,
-	stmt.Uses("channels_snapshot_due"))
+	stmt.Uses("channels_snapshot_due"), stmt.CrossesCommunities("channels"))
 
 var sqlIsSnapshotDue = stmt.Query2[tenant.ID, int64, bool](`
 SELECT snapshot_due FROM ingest.channels WHERE community_id = $1 AND id = $2`)
@@ -35,7 +35,8 @@ var sqlChannelMembersDue = stmt.Query1[int, policy.ChannelKey](`
 SELECT c.community_id AS community, c.h FROM ingest.channels c
 WHERE c.members_due_at <= now()
     AND (SELECT k.deleting_at IS NULL FROM ingest.communities k WHERE k.id = c.community_id)
-ORDER BY c.members_due_at LIMIT $1`, stmt.Uses("channels_members_due"), stmt.WallClock("only signs a list"))
+ORDER BY c.members_due_at LIMIT $1`, stmt.Uses("channels_members_due"), stmt.WallClock("only signs a list"),
+	stmt.CrossesCommunities("channels"))
 
 var sqlAreChannelMembersDue = stmt.Query2[tenant.ID, int64, bool](`
 SELECT coalesce(members_due_at <= now(), false) FROM ingest.channels WHERE community_id = $1 AND id = $2`)
@@ -47,7 +48,8 @@ WHERE archived_at IS NULL AND ttl_deadline <= $1
     AND NOT EXISTS (SELECT FROM ingest.huddles r
         WHERE r.community_id = c.community_id AND public.whole_community(r.community_id) AND c.id IN (r.channel_id,
             r.parent_id) OFFSET 0)
-ORDER BY ttl_deadline LIMIT $2`, stmt.Uses("channels_ttl_deadline"), stmt.ScansCommunity("huddles"))
+ORDER BY ttl_deadline LIMIT $2`, stmt.Uses("channels_ttl_deadline"), stmt.ScansCommunity("huddles"),
+	stmt.CrossesCommunities("channels"))
 
 // sqlLastActivity returns the time of the newest event that is not a system message or a state event.
 // Only a few of those occur in a row, so the scan is short.
@@ -86,7 +88,8 @@ var sqlDeletedChannels = stmt.Query2[clock.Time, int, deletedChannel](`
 SELECT * FROM (
     SELECT DISTINCT ON (community_id + 0) community_id AS community, channel_id AS id, sweep_ord AS ord
     FROM ingest.deleted_channels WHERE deleted_at < $1 ORDER BY community_id + 0, deleted_at
-) AS oldest ORDER BY random() LIMIT $2`, stmt.Uses("deleted_channels_time"))
+) AS oldest ORDER BY random() LIMIT $2`, stmt.Uses("deleted_channels_time"),
+	stmt.CrossesCommunities("deleted_channels"))
 
 type channelEventsArgs struct {
 	deletedChannel

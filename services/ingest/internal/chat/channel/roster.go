@@ -70,6 +70,7 @@ WITH stored AS (
         SELECT unnest(ARRAY(SELECT ctid FROM ingest.channel_invites WHERE community_id = @community
             AND channel_id = q.id))
         FROM (SELECT DISTINCT channel_id FROM stored) AS q (id)))
+        AND community_id IS NOT DISTINCT FROM @community
         AND (channel_id, created_by) IN (SELECT channel_id, pubkey FROM stored WHERE role NOT IN ('owner', 'admin'))
 )
 SELECT s.channel_id, s.pubkey, s.role, least(s.position, (SELECT `+position+` FROM ingest.channel_members m

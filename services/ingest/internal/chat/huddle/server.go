@@ -69,7 +69,7 @@ WHERE r.ends_at <= now()
             AND s.left_revision IS NULL AND s.expires_at > now() OFFSET 0)
     AND (SELECT c.deleting_at IS NULL FROM ingest.communities c WHERE c.id = r.community_id)
 ORDER BY r.ends_at LIMIT $1`, stmt.Uses("huddle_peers_pkey", "huddles_ends_at"),
-	stmt.WallClock("a huddle can be started again"))
+	stmt.WallClock("a huddle can be started again"), stmt.CrossesCommunities("huddles"))
 
 // Server implements ingestv1.HuddleServiceServer. It is safe for concurrent use.
 type Server struct {

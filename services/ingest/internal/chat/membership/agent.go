@@ -109,7 +109,8 @@ SELECT ARRAY(SELECT community_id FROM ingest.agents WHERE until > '-infinity' AN
         GROUP BY community_id ORDER BY min(until) LIMIT $1) AS communities,
     coalesce(least((SELECT min(renew_at) FROM ingest.people),
         (SELECT min(until) FROM ingest.leases WHERE until > '-infinity')) <= now(), false) AS lease_due`,
-	stmt.Uses("agents_until", "leases_until", "people_renewal"), stmt.WallClock("an agent can attest again"))
+	stmt.Uses("agents_until", "leases_until", "people_renewal"), stmt.WallClock("an agent can attest again"),
+	stmt.CrossesCommunities("agents", "leases", "people"))
 
 // sqlExpireAttestations marks expired attestations as handled by setting until to -infinity.
 var sqlExpireAttestations = stmt.Query2[tenant.ID, int, nostr.PubKey](`

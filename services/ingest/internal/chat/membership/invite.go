@@ -94,7 +94,7 @@ var sqlPruneInvites = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.invites WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.invites
     WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED))`, stmt.Uses("invites_expiry"))
+    FOR UPDATE SKIP LOCKED))`, stmt.Uses("invites_expiry"), stmt.CrossesCommunities("invites"))
 
 // MaxInvites is the maximum number of invites per community, including expired ones that have not
 // been pruned.

@@ -91,7 +91,7 @@ var sqlExpiredLeases = stmt.Query1[int, tenant.ID](`
 SELECT community_id FROM (
     SELECT * FROM ingest.leases WHERE until > '-infinity' AND until <= now() OFFSET 0
 ) AS due GROUP BY community_id ORDER BY min(until) LIMIT $1`, stmt.Uses("leases_until"),
-	stmt.WallClock("the person stays a member"))
+	stmt.WallClock("the person stays a member"), stmt.CrossesCommunities("leases"))
 
 var sqlExpireLeases = stmt.Query2[tenant.ID, int, []byte](`
 UPDATE ingest.leases SET until = '-infinity' WHERE community_id = $1 AND pubkey = ANY (ARRAY(
@@ -101,7 +101,7 @@ RETURNING pubkey`, stmt.Uses("leases_until"), stmt.ScansCommunity("leases"))
 
 var sqlDueCommunities = stmt.Query1[int, tenant.ID](`
 SELECT community_id FROM ingest.people WHERE renew_at <= now() GROUP BY community_id ORDER BY min(renew_at) LIMIT $1`,
-	stmt.Uses("people_renewal"), stmt.WallClock("only renews leases"))
+	stmt.Uses("people_renewal"), stmt.WallClock("only renews leases"), stmt.CrossesCommunities("people"))
 
 // Moving renew_at keeps other replicas from using the same refresh token. An archived community's
 // renewals are only postponed, because a move leaves one behind whose tokens are in use elsewhere.

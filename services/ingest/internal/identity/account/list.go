@@ -32,7 +32,7 @@ WHERE p.renew_at IS NOT NULL
         WHERE (l.until > '-infinity' OR p.failures >= $3)
             AND l.until < now() + $1::interval + $2::interval * get_byte(p.pubkey, 0) / 256)
 GROUP BY p.community_id ORDER BY 1 LIMIT 20`, stmt.Uses("community_hosts_community", "people_renewal"),
-	stmt.WallClock("only reports"))
+	stmt.WallClock("only reports"), stmt.CrossesCommunities("people"))
 
 // List returns up to limit people who have a key, in the order of their IDs, starting after the given
 // one.

@@ -40,7 +40,7 @@ DELETE FROM ingest.used_auth_events WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.used_auth_events
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED))`,
-		stmt.Uses("used_auth_events_expiry"))
+		stmt.Uses("used_auth_events_expiry"), stmt.CrossesCommunities("used_auth_events"))
 
 	sqlPruneOperatorTokens = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.used_operator_auth_events WHERE ctid = ANY (ARRAY(

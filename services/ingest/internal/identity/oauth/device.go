@@ -86,7 +86,7 @@ DELETE FROM ingest.device_logins WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.device_logins
     WHERE public.by_deadline(expires_at) AND expires_at < $1 ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED))`,
-		stmt.Uses("device_logins_expiry"))
+		stmt.Uses("device_logins_expiry"), stmt.CrossesCommunities("device_logins"))
 )
 
 var (

@@ -49,7 +49,8 @@ type hostsRow struct {
 }
 
 var sqlHosts = stmt.Query1[[]string, hostsRow](`
-SELECT host, community_id FROM ingest.community_hosts WHERE host = ANY($1::text[]) AND num_nulls(community_id) = 0`)
+SELECT host, community_id FROM ingest.community_hosts WHERE host = ANY($1::text[]) AND num_nulls(community_id) = 0`,
+	stmt.CrossesCommunities("community_hosts"))
 
 type versionArgs struct {
 	Communities []tenant.ID

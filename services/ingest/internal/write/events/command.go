@@ -25,7 +25,7 @@ var sqlPruneCommands = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.commands WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.commands
     WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
-    FOR UPDATE SKIP LOCKED))`, stmt.Uses("commands_expiry"))
+    FOR UPDATE SKIP LOCKED))`, stmt.Uses("commands_expiry"), stmt.CrossesCommunities("commands"))
 
 // execute runs the batch's commands and vanish hooks in order.
 func (t *transaction) execute(ctx context.Context, conn *pgx.Conn) error {

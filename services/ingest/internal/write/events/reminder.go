@@ -40,7 +40,7 @@ CROSS JOIN LATERAL (
 ) AS oldest
 WHERE c.archived_at IS NULL AND EXISTS (SELECT FROM ingest.reminders WHERE public.by_deadline(due_at) AND due_at <= $1)
 ORDER BY oldest.due_at LIMIT $2`, stmt.Scans("communities"), stmt.Uses("reminders_due", "reminders_pkey"),
-	stmt.WallClock("RearmReminders undoes an early reminder"))
+	stmt.WallClock("RearmReminders undoes an early reminder"), stmt.CrossesCommunities("reminders"))
 
 type dueRemindersArgs struct {
 	Community        tenant.ID

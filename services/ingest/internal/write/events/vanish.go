@@ -67,7 +67,7 @@ const (
 
 var sqlUnsweptVanished = stmt.Query1[int, vanishSweep](`
 SELECT v.community_id AS community, v.pubkey, v.until, `+sweepCursor+` AS ord FROM ingest.vanished v
-WHERE `+isUnswept+` LIMIT $1`, stmt.Uses("vanished_unswept"))
+WHERE `+isUnswept+` LIMIT $1`, stmt.Uses("vanished_unswept"), stmt.CrossesCommunities("vanished"))
 
 type advanceVanishedArgs struct {
 	vanishSweep
