@@ -92,7 +92,8 @@ func IsPooled(pool *pgxpool.Pool) bool {
 }
 
 const inspectSession = `
-SELECT session_user, current_user, current_setting('synchronous_commit'), current_setting('server_encoding')`
+SELECT /* pkg/platform/postgres/connect.go */
+    session_user, current_user, current_setting('synchronous_commit'), current_setting('server_encoding')`
 
 // setUp checks the encoding of a new connection, and sets or verifies its role and settings.
 func (s Session) setUp(ctx context.Context, conn *pgx.Conn, pooled bool) error {

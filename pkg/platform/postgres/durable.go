@@ -25,16 +25,19 @@ const Epoch = `pg_catalog.hashtextextended(pg_catalog.pg_relation_filepath('publ
 // A commit whose wait was interrupted is visible on the primary but can be lost in a failover. A
 // retry that finds its work already done must therefore pass the barrier before it reports success.
 // Postgres waits only for transactions that wrote WAL, so the barrier writes an empty message.
-const ReplicationBarrier = `SELECT pg_catalog.pg_logical_emit_message(true, 'apiary', '')
+const ReplicationBarrier = `SELECT /* pkg/platform/postgres/durable.go */
+    pg_catalog.pg_logical_emit_message(true, 'apiary', '')
 WHERE pg_catalog.current_setting('synchronous_standby_names') <> ''`
 
 // ErrEpochChanged means that a failover or restart may have invalidated an earlier read.
 // IsUnavailable reports true for it.
 var ErrEpochChanged = errors.New("the database failed over or restarted")
 
+const selectEpoch = `SELECT /* pkg/platform/postgres/durable.go */ ` + Epoch
+
 // ReadEpoch returns the current Epoch.
 func ReadEpoch(ctx context.Context, q Querier) (epoch int64, err error) {
-	if err := q.QueryRow(ctx, `SELECT `+Epoch).Scan(&epoch); err != nil {
+	if err := q.QueryRow(ctx, selectEpoch).Scan(&epoch); err != nil {
 		return 0, fmt.Errorf("read epoch: %w", err)
 	}
 	return epoch, nil
@@ -45,7 +48,7 @@ func ReadEpoch(ctx context.Context, q Querier) (epoch int64, err error) {
 // the write may be lost, and AwaitReplication returns ErrEpochChanged.
 func AwaitReplication(ctx context.Context, pool *pgxpool.Pool, epoch int64) error {
 	var current int64
-	err := pool.QueryRow(ctx, `SELECT `+Epoch+`, (`+ReplicationBarrier+`)`).Scan(&current, nil)
+	err := pool.QueryRow(ctx, selectEpoch+`, (`+ReplicationBarrier+`)`).Scan(&current, nil)
 	if err == nil && current != epoch {
 		err = ErrEpochChanged
 	}
@@ -75,7 +78,8 @@ func (unreplicatedReader) Read([]byte) (int, error) {
 func UnsafeSettings(ctx context.Context, q Querier) ([]string, error) {
 	var names []string
 	err := q.QueryRow(ctx, `
-SELECT coalesce(array_agg(name ORDER BY name), '{}') FROM pg_settings
+SELECT /* pkg/platform/postgres/durable.go */
+    coalesce(array_agg(name ORDER BY name), '{}') FROM pg_settings
 WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off'`).Scan(&names)
 	if err != nil {
 		return nil, fmt.Errorf("read durability settings: %w", err)

@@ -48,6 +48,10 @@ func IsDenied(err error) bool {
 	return c == codePrivilege || c == codeReadOnly
 }
 
+// IsReadOnly reports whether a write failed because the database is read-only, as during maintenance.
+// IsUnavailable also reports true for such an error, but the connection still serves reads.
+func IsReadOnly(err error) bool { return code(err) == codeReadOnly }
+
 // IsRetryable reports whether err is a serialization failure or a deadlock.
 func IsRetryable(err error) bool {
 	c := code(err)
@@ -73,8 +77,8 @@ func IsFenced(err error) bool {
 	return code(err) == codeLockNotAvailable && ConstraintName(err) == "fence"
 }
 
-// IsUnavailable reports whether the server was unreachable, dropped the connection, or ran out of
-// resources. The caller may retry, but the operation may already have taken effect.
+// IsUnavailable reports whether the server was unreachable, dropped the connection, ran out of
+// resources or was read-only. The caller may retry, but the operation may already have taken effect.
 func IsUnavailable(err error) bool {
 	if err == nil {
 		return false
@@ -84,7 +88,7 @@ func IsUnavailable(err error) bool {
 		// 08: connection; 53: out of resources; 57P: shutting down or starting up; 58: I/O. A new session
 		// that cannot write its cache file on a full disk fails with an internal error.
 		return strings.HasPrefix(c, "08") || strings.HasPrefix(c, "53") || strings.HasPrefix(c, "57P") ||
-			strings.HasPrefix(c, "58") || c == codeInternal && errors.As(err, &connect)
+			strings.HasPrefix(c, "58") || c == codeReadOnly || c == codeInternal && errors.As(err, &connect)
 	}
 	var network net.Error
 	return errors.As(err, &connect) || errors.As(err, &network) || pgconn.SafeToRetry(err) ||

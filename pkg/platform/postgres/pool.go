@@ -16,12 +16,20 @@ import (
 	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/platform/stall"
 )
 
 // responseGrace is how much longer than the statement timeout a client waits for a response. The
 // server cannot enforce that timeout while it is frozen, and does not apply it to a commit.
 const responseGrace = 5 * time.Second
+
+// readOnlyLifetime is how long a writable pool uses a session that the server has made read-only. A session
+// keeps the defaults of its database and role, so only a new one can find that writes are allowed again.
+const readOnlyLifetime = 2 * time.Second
+
+// openedAt is the key of a connection's start time in its custom data.
+const openedAt = "apiary.opened_at"
 
 // Config configures a connection pool.
 type Config struct {
@@ -125,13 +133,20 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 	pc.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
 		ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout)
 		defer cancel()
+		conn.PgConn().CustomData()[openedAt] = time.Now()
 		if err := setUp(ctx, conn); err != nil || opts.AfterConnect == nil {
 			return err
 		}
 		return opts.AfterConnect(ctx, conn)
 	}
-	if opts.Admit != nil {
-		pc.PrepareConn = func(ctx context.Context, conn *pgx.Conn) (bool, error) { return true, opts.Admit(ctx, conn) }
+	pc.PrepareConn = func(ctx context.Context, conn *pgx.Conn) (keep bool, _ error) {
+		switch {
+		case !opts.ReadOnly && isStaleReadOnly(conn.PgConn()):
+			return false, nil // the pool gives the caller another connection
+		case opts.Admit != nil:
+			return true, opts.Admit(ctx, conn)
+		}
+		return true, nil
 	}
 	keepOpen := pc.ConnConfig.OnPgError
 	pc.ConnConfig.OnPgError = func(conn *pgconn.PgConn, err *pgconn.PgError) bool {
@@ -143,7 +158,7 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 	// Skip the tracer for a no-op provider, because it builds attributes for every statement.
 	if _, off := opts.TracerProvider.(noop.TracerProvider); opts.TracerProvider != nil && !off {
 		pc.ConnConfig.Tracer = otelpgx.NewTracer(otelpgx.WithTracerProvider(opts.TracerProvider),
-			otelpgx.WithDisableConnectionDetailsInAttributes())
+			otelpgx.WithDisableConnectionDetailsInAttributes(), otelpgx.WithSpanNameFunc(stmt.NameOf))
 	}
 	pool, err := pgxpool.NewWithConfig(ctx, pc)
 	if err != nil {
@@ -156,6 +171,12 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 		}
 	}
 	return pool, nil
+}
+
+// isStaleReadOnly needs no round trip, because the server reports each change of the parameter.
+func isStaleReadOnly(conn *pgconn.PgConn) bool {
+	opened, _ := conn.CustomData()[openedAt].(time.Time)
+	return conn.ParameterStatus("default_transaction_read_only") == "on" && time.Since(opened) > readOnlyLifetime
 }
 
 // guardConnections makes cfg dial through a stall.Guard. The probe connects like the pool does,

@@ -11,12 +11,15 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
+	"go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
@@ -230,4 +233,19 @@ func TestTagKey(t *testing.T) {
 			t.Fatalf("the digest of %q maps to itself", a)
 		}
 	})
+}
+
+func TestNewPool_NamesSpansAfterStatements(t *testing.T) {
+	t.Parallel()
+	spans := tracetest.NewInMemoryExporter()
+	provider := trace.NewTracerProvider(trace.WithSyncer(spans))
+	p, err := postgres.NewPool(t.Context(), pgtest.Config(t), postgres.PoolOptions{TracerProvider: provider})
+	require.NoError(t, err)
+	defer p.Close()
+	ctx, request := provider.Tracer("test").Start(t.Context(), "request")
+	defer request.End()
+	_, err = p.Exec(ctx, stmt.Named("a.go:1", `SELECT 1`))
+	require.NoError(t, err)
+	ended := spans.GetSpans()
+	require.Equal(t, "a.go:1", ended[len(ended)-1].Name)
 }

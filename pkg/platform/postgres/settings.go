@@ -51,10 +51,12 @@ func (c *Config) sessionSettings(role string) Settings {
 // Both statements skip the parameters that this version of Postgres lacks, such as transaction_timeout.
 const (
 	applySettings = `
-SELECT set_config(name, value, false) FROM unnest($1::text[], $2::text[]) AS q (name, value)
+SELECT /* pkg/platform/postgres/settings.go */
+    set_config(name, value, false) FROM unnest($1::text[], $2::text[]) AS q (name, value)
 WHERE current_setting(name, true) IS NOT NULL`
 	wrongSettings = `
-SELECT array_agg(name ORDER BY name) FROM unnest($1::text[], $2::text[]) AS q (name, value)
+SELECT /* pkg/platform/postgres/settings.go */
+    array_agg(name ORDER BY name) FROM unnest($1::text[], $2::text[]) AS q (name, value)
 JOIN pg_settings USING (name) WHERE setting <> value`
 )
 

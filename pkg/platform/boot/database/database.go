@@ -25,7 +25,8 @@ import (
 )
 
 const (
-	sqlSynchronous = `SELECT pg_catalog.current_setting('synchronous_standby_names') <> ''`
+	sqlSynchronous = `SELECT /* pkg/platform/boot/database/database.go */
+    pg_catalog.current_setting('synchronous_standby_names') <> ''`
 	// standbyStall is the wait after which the standby counts as down. A check that had less time left
 	// proves nothing.
 	standbyStall = 2 * time.Second

@@ -23,14 +23,17 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // Declaration describes a statement to the tests that check it.
 type Declaration struct {
 	// Source is the file and line of the declaration.
 	Source string
-	// SQL is the text that Postgres receives.
+	// SQL is the statement, with its fragments and numbered parameters.
 	SQL string
+	// Text returns what Postgres receives: SQL, [Named] after the file and line of its variable.
+	Text func() string
 	// Params holds the types of $1, $2 and so on.
 	Params []reflect.Type
 	// Row is the type of a result row, or nil if the caller reads none.
@@ -161,7 +164,9 @@ func Exec3[A, B, C any](sql string, options ...Option) func(A, B, C) Command {
 }
 
 func declare(sql string, options []Option, row reflect.Type, params ...reflect.Type) *Declaration {
-	d := &Declaration{Source: source(), SQL: sql, Params: params, Row: row, rowFields: fieldsOf(row)}
+	position, name := source()
+	d := &Declaration{Source: position, SQL: sql, Params: params, Row: row, rowFields: fieldsOf(row)}
+	d.Text = sync.OnceValue(func() string { return Named(name, d.SQL) })
 	for _, option := range options {
 		option(d)
 	}
@@ -169,18 +174,19 @@ func declare(sql string, options []Option, row reflect.Type, params ...reflect.T
 	return d
 }
 
-// source returns the position of the call to a function such as Query. It panics once the program has
-// started, because no test would see that statement.
-func source() string {
+// source returns the position of the call to a function such as Query, and the statement's name. They are
+// on different lines if a helper makes that call. source panics once the program has started, because no
+// test would see that statement.
+func source() (position, name string) {
 	const ownFrames = 4 // runtime.Callers, source, declare and Query
 	var stack [16]uintptr
 	frames := runtime.CallersFrames(stack[:runtime.Callers(ownFrames, stack[:])])
-	caller, more := frames.Next()
-	position := fmt.Sprintf("%s:%d", caller.File, caller.Line)
-	for frame := caller; !strings.HasSuffix(frame.Function, ".init"); frame, more = frames.Next() {
+	frame, more := frames.Next()
+	position = fmt.Sprintf("%s:%d", frame.File, frame.Line)
+	for ; !strings.HasSuffix(frame.Function, ".init"); frame, more = frames.Next() {
 		if !more {
 			panic(position + ": declare the statement in a package-level variable")
 		}
 	}
-	return position
+	return position, nameAt(frame)
 }

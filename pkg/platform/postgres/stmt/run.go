@@ -33,22 +33,24 @@ func (d *Declaration) withFields(args any) Command {
 }
 
 // SQL returns the text and the arguments that Postgres receives.
-func (c Command) SQL() (text string, args []any) { return c.declaration.SQL, c.args }
+func (c Command) SQL() (text string, args []any) { return c.declaration.Text(), c.args }
 
 // Exec runs the statement and discards its rows.
 func (c Command) Exec(ctx context.Context, db DB) (pgconn.CommandTag, error) {
-	return db.Exec(ctx, c.declaration.SQL, c.args...)
+	return db.Exec(ctx, c.declaration.Text(), c.args...)
 }
 
 // Queue adds the statement to a batch.
-func (c Command) Queue(b *pgx.Batch) *pgx.QueuedQuery { return b.Queue(c.declaration.SQL, c.args...) }
+func (c Command) Queue(b *pgx.Batch) *pgx.QueuedQuery {
+	return b.Queue(c.declaration.Text(), c.args...)
+}
 
 // reader consumes the result of a statement.
 type reader func(pgx.Rows) error
 
 //go:noinline
 func (c Command) query(ctx context.Context, db DB, read reader) error {
-	rows, err := db.Query(ctx, c.declaration.SQL, c.args...)
+	rows, err := db.Query(ctx, c.declaration.Text(), c.args...)
 	if err != nil {
 		return err
 	}

@@ -72,3 +72,25 @@ func TestDeclare_PanicsAfterInitialization(t *testing.T) {
 	t.Parallel()
 	require.Panics(t, func() { stmt.Exec0(`SELECT`) })
 }
+
+func TestNamed_PutsTheNameAfterTheFirstKeyword(t *testing.T) {
+	t.Parallel()
+	for sql, want := range map[string]string{
+		"COMMIT":                       "COMMIT /* a.go:1 */",
+		"\n-- Why.\n-- How.\nSELECT 1": "SELECT /* a.go:1 */ 1",
+		"\n(SELECT 1) UNION SELECT 2":  "(SELECT /* a.go:1 */ 1) UNION SELECT 2",
+	} {
+		require.Equal(t, want, stmt.Named("a.go:1", sql))
+		require.Equal(t, "a.go:1", stmt.NameOf(want))
+	}
+	require.Equal(t, "BEGIN", stmt.NameOf("begin read only"))
+}
+
+var sqlActivity = stmt.Query0[string](`SELECT query FROM pg_stat_activity WHERE pid = pg_backend_pid()`)
+
+func TestQuery_ShowsItsNameToPostgres(t *testing.T) {
+	t.Parallel()
+	shown, err := sqlActivity().One(t.Context(), pgtest.New(t))
+	require.NoError(t, err)
+	require.Regexp(t, `^SELECT /\* pkg/platform/postgres/\w+/stmt_test.go:\d+ \*/ query`, shown)
+}

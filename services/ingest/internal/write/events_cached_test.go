@@ -130,7 +130,7 @@ func (c *countingTracer) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx
 
 func (c *countingTracer) TraceBatchStart(ctx context.Context, _ *pgx.Conn, d pgx.TraceBatchStartData) context.Context {
 	for _, q := range d.Batch.QueuedQueries {
-		if !strings.HasPrefix(q.SQL, "BEGIN") && q.SQL != "COMMIT" {
+		if !strings.HasPrefix(q.SQL, "BEGIN") && !strings.HasPrefix(q.SQL, "COMMIT") {
 			c.n++
 		}
 	}

@@ -104,7 +104,7 @@ func (c *crasher) Put(ctx context.Context, key string, r io.Reader, size int64) 
 }
 
 func (c *crasher) TraceQueryStart(ctx context.Context, _ *pgx.Conn, query pgx.TraceQueryStartData) context.Context {
-	if strings.HasPrefix(query.SQL, "INSERT INTO media.garbage") {
+	if strings.Contains(query.SQL, "*/ INTO media.garbage") {
 		c.reach("validated")
 	}
 	if c.stored.Load() && strings.HasSuffix(query.SQL, "COMMIT") {

@@ -136,7 +136,7 @@ func (q *request) measure(probe Prober, candidate scan, limit int64, exact bool)
 }
 
 // probes holds the statement that counts each driver's index entries. A hidden channel has none.
-var probes = map[Shape]statement{
+var probes = newProbes(map[Shape]string{
 	{Driver: DriverTag}:               probeOf("", tagKeys, "event_tags", `e.key = d.key`),
 	{Driver: DriverTag, ByKind: true}: probeOf("", tagKeys+eachKind, "event_tags", tagAndKind),
 	{Driver: DriverChannel}: probeOf(access.ReaderCTE,
@@ -150,15 +150,23 @@ var probes = map[Shape]statement{
 	{Driver: DriverAuthors, ByKind: true}:  probeOf("", eachAuthor+eachKind, "events", authorAndKind),
 	{Driver: DriverKinds}:                  probeOf("", sources[Shape{Driver: DriverKinds}].outer, "events", ofKind),
 	{Driver: DriverTime}:                   probeOf("", `(SELECT) AS d`, "events", ofCommunity),
+})
+
+func newProbes(texts map[Shape]string) map[Shape]statement {
+	all := map[Shape]statement{}
+	for s, text := range texts {
+		all[s] = newStatement("refine.go "+s.String(), text)
+	}
+	return all
 }
 
 // probeOf starts at the oldest entries, because the newest are the last to be vacuumed.
-func probeOf(with, values, table, condition string) statement {
-	return numberParams(with + `
+func probeOf(with, values, table, condition string) string {
+	return with + `
 SELECT count(*), coalesce(max(x.ord) - min(x.ord), 0) FROM (
     SELECT y.ord FROM ` + values + ` CROSS JOIN LATERAL (
         SELECT e.ord FROM ingest.` + table + ` e WHERE ` + condition + ` AND ` + eventInRange + `
         ORDER BY e.ord OFFSET 0
     ) AS y LIMIT @entries
-) AS x`)
+) AS x`
 }

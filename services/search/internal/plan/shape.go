@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
 // Driver is the index scan that produces a statement's candidates.
@@ -200,7 +202,7 @@ func possible(s Shape) bool {
 func statementOf(s Shape) statement {
 	st, ok := statements.Load(s)
 	if !ok {
-		st, _ = statements.LoadOrStore(s, numberParams(render(s)))
+		st, _ = statements.LoadOrStore(s, newStatement("sql.go "+s.String(), render(s)))
 	}
 	return st.(statement)
 }
@@ -218,9 +220,9 @@ func All() map[string]string {
 	return all
 }
 
-// numberParams replaces each @name with a $n placeholder, numbered by first use. An @ without a
-// name, as in the @@ operator, is left unchanged.
-func numberParams(text string) statement {
+// newStatement replaces each @name with a $n placeholder, numbered by first use. An @ without a
+// name, as in the @@ operator, is left unchanged. label starts with the file that has the text.
+func newStatement(label, text string) statement {
 	var st statement
 	var b strings.Builder
 	parts := strings.Split(text, "@")
@@ -247,6 +249,6 @@ func numberParams(text string) statement {
 		b.WriteString(strconv.Itoa(n + 1))
 		b.WriteString(part[end:])
 	}
-	st.sql = b.String()
+	st.sql = stmt.Named("services/search/internal/plan/"+label, b.String())
 	return st
 }

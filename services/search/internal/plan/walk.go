@@ -53,7 +53,7 @@ type Scope struct {
 }
 
 // scopeStatement selects a Scope. It finds each kind with one step through events_outside.
-var scopeStatement = numberParams(access.ReaderCTE + readerChannels + `
+var scopeStatement = newStatement("walk.go scope", access.ReaderCTE+readerChannels+`
 SELECT ARRAY(SELECT DISTINCT ch.h FROM readable r CROSS JOIN ingest.channels_by_id(@community, r.id) AS ch), ARRAY(
     WITH RECURSIVE present (kind) AS (
         SELECT -1 UNION ALL
@@ -65,7 +65,7 @@ SELECT ARRAY(SELECT DISTINCT ch.h FROM readable r CROSS JOIN ingest.channels_by_
     SELECT kind FROM present WHERE kind >= 0 AND @kinds::int[] IS NULL
     UNION ALL
     SELECT wanted.kind FROM unnest(@kinds::int[]) AS wanted (kind)
-    WHERE EXISTS (SELECT FROM ingest.events e WHERE ` + outsideAndKind + ` OFFSET 0))`)
+    WHERE EXISTS (SELECT FROM ingest.events e WHERE `+outsideAndKind+` OFFSET 0))`)
 
 // Result describes what a statement returned.
 type Result struct {

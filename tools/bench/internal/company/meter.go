@@ -200,9 +200,6 @@ func (r *run) record(name string, c cost) {
 			break
 		}
 		text := strings.Join(strings.Fields(st.text), " ")
-		if _, rest, found := strings.Cut(text, "c.archived_at IS NULL)"); found { // the reader's access
-			text = rest
-		}
 		fmt.Fprintf(r.out, "%10.1f calls %9.0f buffers  %.120s\n", st.calls, st.buffers, text)
 	}
 }

@@ -114,6 +114,7 @@ func store(ctx context.Context, tx *txn.Tx, change *api.Settings, columns []stri
 		return fmt.Errorf("encode settings: %w", err)
 	}
 	sql := fmt.Sprintf(writeColumns, strings.Join(columns, ", ")) // the names come from struct tags
+	sql = stmt.Named("services/ingest/internal/admin/settings/settings.go", sql)
 	//nolint:forbidigo // the columns depend on the change
 	if _, err := tx.Conn.Exec(ctx, sql, tx.Community, string(values)); err != nil {
 		return fmt.Errorf("update settings: %w", err)

@@ -26,6 +26,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
@@ -116,13 +117,22 @@ type verifyArgs struct {
 	Connecting bool
 }
 
-// sqlVerify writes at most once a minute per credential, and for a session only when it opens a socket.
-var sqlVerify = stmt.Query[verifyArgs, api.Token](`
-WITH touched AS (
-    UPDATE ingest.credentials t SET last_used_at = now()
-    WHERE community_id = @community AND id = @id AND ` + ValidUntil + ` > now() AND (@connecting OR kind <> 'session')
-        AND coalesce(last_used_at, 'epoch') < now() - interval '1 minute')
-SELECT ` + columns + ` FROM ingest.credentials t
+type verifyRow struct {
+	api.Token
+	NeedsTouch bool
+}
+
+// isUntouched limits the writes to one a minute per credential.
+const isUntouched = `coalesce(t.last_used_at, 'epoch') < now() - interval '1 minute'`
+
+var sqlTouch = stmt.Exec2[tenant.ID, string](`
+UPDATE ingest.credentials t SET last_used_at = now() WHERE t.community_id = $1 AND t.id = $2 AND ` + isUntouched)
+
+// sqlVerify must not write, or nobody could read while the database is read-only. A session counts as
+// used only when it opens a socket.
+var sqlVerify = stmt.Query[verifyArgs, verifyRow](`
+SELECT ` + columns + `, (@connecting OR t.kind <> 'session') AND ` + isUntouched + ` AS needs_touch
+FROM ingest.credentials t
 WHERE t.community_id = @community AND t.id = @id AND ` + ValidUntil + ` > now() AND ` + IsUsable)
 
 var sqlPrune = stmt.Exec2[clock.Time, int](`
@@ -285,7 +295,14 @@ type Verified struct {
 // Verify returns the credential that has the secret, or ErrEnded. connecting is true if the client opens a socket.
 func Verify(ctx context.Context, r txn.Reader, secret []byte, connecting bool) (Verified, error) {
 	id, hash := Digest(string(secret))
-	t, err := sqlVerify(verifyArgs{Community: r.Community, ID: id, Hash: hash, Connecting: connecting}).One(ctx, r.Conn)
+	args := verifyArgs{Community: r.Community, ID: id, Hash: hash, Connecting: connecting}
+	row, err := sqlVerify(args).One(ctx, r.Conn)
+	if row.NeedsTouch {
+		if _, err := sqlTouch(r.Community, id).Exec(ctx, r.Conn); err != nil && !postgres.IsReadOnly(err) {
+			return Verified{}, fmt.Errorf("record use of credential: %w", err)
+		}
+	}
+	t := row.Token
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return Verified{}, ErrEnded

@@ -50,7 +50,7 @@ func (db DB) Retry(ctx context.Context, fn func(*pgx.Conn) error) error {
 		case err == nil, ctx.Err() != nil, attempt == maxAttempts:
 			return err
 		case postgres.IsRetryable(err), errors.Is(err, ErrConflict):
-		case postgres.IsUnavailable(err) && !reconnected:
+		case postgres.IsUnavailable(err) && !postgres.IsReadOnly(err) && !reconnected:
 			reconnected = true
 			db.Pool.Reset() // the pool's other connections are probably broken too
 		default:
