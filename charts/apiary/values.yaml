@@ -293,7 +293,7 @@ migrations:
   activeDeadlineSeconds: 21600
   # -- Number of retries before the Job fails.
   backoffLimit: 10
-  # -- Resource requests and limits.
+  # -- Resource requests and limits, also for the communities Job and the test pods.
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 256Mi}

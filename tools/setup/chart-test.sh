@@ -70,6 +70,15 @@ awk '/^  egress:/ {egress = 1; next} /^ ? ?[^ ]/ {egress = 0}
 	egress && /^    - / {rules++} egress && /^    [- ] to:/ {named++}
 	END {exit !(rules > 0 && rules == named)}' "$work/policies.yaml" || fail "policies: an egress rule has no destination"
 
+# A policy can demand a CPU limit on every container.
+limited=()
+for part in gateway ingest fanout search workflow audit media migrations backup evaluation.postgres evaluation.nats; do
+	limited+=(--set "$part.resources.limits.cpu=1234m")
+done
+render -f "$chart/ci/evaluation-values.yaml" "${limited[@]}" |
+	awk '$1 == "image:" {containers++} /cpu: 1234m/ {limits++} END {exit containers != limits}' ||
+	fail "no value sets the resources of some container"
+
 # Examples and edge cases that must render valid resources.
 for values in "$chart"/testdata/valid/*.yaml "$example"; do
 	render -f "$values" >"$work/valid.yaml" || fail "$values was rejected"

@@ -92,7 +92,8 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
         - {name: declaration, mountPath: /declaration, readOnly: true}
+      {{- with .root.Values.migrations.resources }}
       resources:
-        requests: {cpu: 10m, memory: 32Mi}
-        limits: {memory: 128Mi}
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
 {{- end -}}

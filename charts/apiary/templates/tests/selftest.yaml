@@ -37,9 +37,10 @@ spec:
       securityContext:
         {{- include "apiary.containerSecurity" .root | nindent 8 }}
       {{- include "apiary.operatorContainer" .root | nindent 6 }}
+      {{- with .root.Values.migrations.resources }}
       resources:
-        requests: {cpu: 10m, memory: 32Mi}
-        limits: {memory: 128Mi}
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
   {{- with (include "apiary.operatorSettings" .root | fromYaml).extraVolumes }}
   volumes:
     {{- toYaml . | nindent 4 }}
