@@ -33,7 +33,7 @@ type Config struct {
 	ChannelsPerMember         int `help:"Maximum number of channels that a member and their agents can create. Owners and admins are exempt. 0 disables the limit." default:"500" min:"0" advanced:"" group:"Quotas"`
 	ChannelsPerCommunity      int `help:"Maximum number of channels per community, including archived ones. 0 disables the limit." default:"10000" min:"0" advanced:"" group:"Quotas"`
 	ConversationsPerMember    int `help:"Maximum number of direct message conversations that a member and their agents can start. Owners and admins are exempt. 0 disables the limit." default:"1000" min:"0" advanced:"" group:"Quotas"`
-	ConversationsPerCommunity int `help:"Maximum number of direct message conversations per community. 0 disables the limit." default:"100000" min:"0" advanced:"" group:"Quotas"`
+	ConversationsPerCommunity int `help:"Maximum number of direct message conversations in a community that is not closed. 0 disables the limit." default:"100000" min:"0" advanced:"" group:"Quotas"`
 	RepositoriesPerKey        int `help:"Maximum number of hosted Git repositories that one key can own in a community. 0 disables the limit." default:"100" min:"0" advanced:"" group:"Quotas"`
 	CommunitiesPerOwner       int `help:"Maximum number of communities that one key can own, including archived ones. 0 disables the limit." default:"100" min:"0" advanced:"" group:"Quotas"`
 

@@ -84,6 +84,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			diagnose.AddChecklist(env.Status, database.Pool(env), env.Bus, key, cfg.CommunityQuota)
 			env.Status.Probes["sign-in"] = s.oidc.Probe
 			env.Status.Probes["declaration"] = declaration.Probe(database.Pool(env))
+			env.Status.Probes["quota-usage"] = s.headroom.Probe
 			env.Status.Probes["outgoing"] = clusterstatus.ProbeProxies
 			env.Status.Consumers = s.metrics.consumers
 			return s, nil

@@ -24,6 +24,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/limit/headroom"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -120,6 +121,7 @@ type Service struct {
 	trash        *trash.Server
 	personalData *personaldata.Server
 	eventQuota   *eventquota.Counter
+	headroom     *headroom.Monitor
 	groups       *groups.Store
 	moderation   *moderation.Store
 	accounts     *account.Store
@@ -202,8 +204,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s.publisher = commit.NewPublisher(deps.Bus, func(ctx context.Context) { x.unpublished.Add(ctx, 1) })
 	commands := s.buildStores(deps.DB, key, deps.Meter)
-	if err := s.eventQuota.Observe(deps.Meter); err != nil {
-		return nil, fmt.Errorf("create storage metrics: %w", err)
+	err = errors.Join(s.eventQuota.Observe(deps.Meter), s.headroom.Observe(deps.Meter, "apiary_ingest_quota_used_ratio"))
+	if err != nil {
+		return nil, fmt.Errorf("create quota metrics: %w", err)
 	}
 	s.oidc, err = oidc.New(oidc.Deps{
 		People: s.accounts, Keyring: s.keyring, Allow: cfg.SignInAllow, Log: s.sampledLog,

@@ -60,6 +60,7 @@ func (s *Service) jobs() []lifecycle.Job {
 		{Name: "escrow-secret", Local: true, Interval: time.Hour, Step: lifecycle.UntilEmpty(resealPage, s.accounts.Reseal)},
 		{Name: "retention", Interval: time.Minute, Timeout: retention.Interval, Step: s.applyRetention},
 		{Name: "storage-quotas", Local: true, Interval: 5 * time.Second, Step: lifecycle.Paced(s.eventQuota.Step)},
+		{Name: "quota-usage", Local: true, Interval: time.Minute, Step: lifecycle.Once(s.headroom.Refresh)},
 		{Name: "legal-holds", Local: true, Interval: time.Minute, Step: lifecycle.Sequence(
 			s.countHolds,
 			lifecycle.Paced(lifecycle.WhileFull(rowPage, s.sweep("held events", retention.HoldGrace, s.releaseHeldEvents))),
@@ -97,6 +98,10 @@ func (s *Service) jobs() []lifecycle.Job {
 			Name: "trash", Interval: time.Minute,
 			Step: lifecycle.Paced(lifecycle.UntilEmpty(trashPage,
 				s.sweep("items in the trash", api.TrashPeriod, s.trash.Sweep))),
+		},
+		{
+			Name: "huddle-chats", Interval: 2 * time.Second,
+			Step: lifecycle.Paced(lifecycle.UntilEmpty(trashPage, s.trash.SyncChats)),
 		},
 		{Name: "deleted-communities", Interval: 5 * time.Second, Wake: s.deleted.Fired, Step: s.purgeCommunity},
 		{Name: "member-lists", Interval: 2 * time.Second, Step: lifecycle.Sequence(

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/diagnose"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/offboarding"
@@ -82,6 +83,10 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.communities = communities.New(s.store, s.cfg.CommunitiesPerOwner)
 	s.retention = &retention.Server{DB: s.store, Communities: s.communities, Log: s.log}
 	s.eventQuota = &eventquota.Counter{DB: s.store, DefaultQuota: s.cfg.CommunityQuota}
+	s.headroom = diagnose.Headroom(s.store.Pool, diagnose.Quotas{
+		Channels: s.cfg.ChannelsPerCommunity, Conversations: s.cfg.ConversationsPerCommunity,
+		EventSize: s.cfg.CommunityQuota,
+	})
 	s.holds = &retention.Holds{DB: s.store, Communities: s.communities, OnExport: s.metrics.recordHoldExport}
 	s.trash = &trash.Server{DB: s.store, Communities: s.communities}
 	s.personalData = &personaldata.Server{DB: s.store, Communities: s.communities, Wake: func() {

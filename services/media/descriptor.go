@@ -47,6 +47,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			env.Status.Probes["repositories"] = probeSample(s.catalog.HasDamagedPacks,
 				"packs of Git repositories are missing from the object store, or have the wrong size")
 			env.Status.Probes["disk"] = s.probeDisk
+			env.Status.Probes["quota-usage"] = s.headroom.Probe
 			env.Status.Probes["outgoing"] = clusterstatus.ProbeProxies
 			env.Status.Settings["media.s3.bucket"] = cfg.S3.Bucket
 			return s, nil

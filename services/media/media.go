@@ -24,6 +24,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/limit/headroom"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore/marker"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
@@ -69,6 +70,7 @@ type Service struct {
 	log             *slog.Logger
 	meter           metric.Meter
 	catalog         *catalog.Catalog
+	headroom        headroom.Monitor
 	git             *git.Server
 	gitTimeout      time.Duration
 	stored, garbage metric.Int64Gauge
@@ -125,6 +127,10 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, err
 	}
+	s.headroom.Read = s.catalog.QuotaUsage
+	if err := s.headroom.Observe(deps.Meter, "apiary_media_quota_used_ratio"); err != nil {
+		return nil, err
+	}
 	s.git.Handle(s.blobs.Mux)
 	s.Handler, err = s.blobs.Mux.Build()
 	return s, err
@@ -160,6 +166,7 @@ func (s *Service) jobs() []lifecycle.Job {
 		resetter.Job(),
 		job("disk", jobTimeout, lifecycle.Once(s.watchDisk)),
 		job("totals", jobTimeout, lifecycle.Once(s.recordTotals)),
+		job("quota-usage", jobTimeout, lifecycle.Once(s.headroom.Refresh)),
 		job("repack", s.gitTimeout+jobTimeout, s.git.Maintain),
 	)
 }

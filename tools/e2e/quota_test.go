@@ -8,10 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/quota"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
@@ -54,4 +56,43 @@ func TestQuotas_HoldAcrossGateways(t *testing.T) {
 		return response
 	})
 	e2e.DialHost(t, c.Gateway(0), host, "alice")
+}
+
+func TestDoctor_WarnsBeforeALimitIsReached(t *testing.T) {
+	t.Parallel()
+	c := e2e.AllInOne(t, e2e.Configure(func(cfg *apiary.Config) {
+		cfg.Ingest.ChannelsPerCommunity = 20
+		cfg.Ingest.ConversationsPerCommunity = 20
+	}))
+	c.CreateCommunity(t, mediaHost, "alice")
+	diagnose := func() string {
+		status, err := api.GetStatus.Call(t.Context(), c.Operator(t), api.StatusQuery{Diagnose: true})
+		require.NoError(t, err)
+		return string(status)
+	}
+	insert := func(rows string, n int) {
+		_, err := c.DB().Exec(t.Context(), `INSERT INTO `+rows+` FROM ingest.community_hosts,
+(SELECT md5(random()::text) AS id FROM generate_series(1, $2::int)) AS q WHERE host = $1`, mediaHost, n)
+		require.NoError(t, err)
+	}
+	const channels = `ingest.channels (community_id, h, created_by) SELECT community_id, id, sha256('')`
+	insert(channels, 17)
+	insert(`ingest.channels (community_id, h, created_by, type, participants)
+SELECT community_id, id, sha256(''), 'dm', id::bytea`, 19)
+	newMediaClient(t, c, "alice").mustUpload("counts as 4 KiB")
+	require.NotContains(t, diagnose(), "quota-usage")
+
+	insert(channels, 1)
+	insert(`ingest.groups (community_id, handle, name, source) SELECT community_id, id, id, 'manual'`, api.MaxGroups-1)
+	c.SetAccess(t, mediaHost, api.AccessOpen)
+	c.SetQuotas(t, mediaHost, api.Quotas{quota.MediaSize: 4200, quota.EventSize: 1})
+	require.NoError(t, jobtest.Settle(t))
+	found := diagnose()
+	for _, want := range []string{
+		"Raise --ingest.channels-per-community", "Raise --ingest.conversations-per-community",
+		"default, --ingest.community-quota", "default, --media.community-quota",
+		"media.example has used at least 90% of its groups quota",
+	} {
+		require.Contains(t, found, want)
+	}
 }

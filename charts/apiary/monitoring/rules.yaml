@@ -280,11 +280,11 @@ groups:
           summary: "{{ $labels.host }} keeps exceeding its {{ $labels.quota }} quota."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryquotareached
       - alert: ApiaryStorageQuotaAlmostFull
-        expr: max by (relay, host) (apiary_ingest_quota_used_bytes{relay!=""} / apiary_ingest_quota_limit_bytes{relay!=""}) > 0.9
+        expr: max by (relay, host, quota, flag) (apiary_ingest_quota_used_ratio{relay!=""} or apiary_media_quota_used_ratio{relay!=""}) >= 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.host }} has used over 90% of its event-size quota."
+          summary: "{{ $labels.host }} has used 90% of its {{ $labels.quota }} quota{{ with $labels.flag }} ({{ . }}){{ end }}."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarystoragequotaalmostfull
       - alert: ApiaryAuditLogCorrupt
         expr: max by (relay) (apiary_audit_corrupt_logs{relay!=""}) > 0

@@ -287,18 +287,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="ApiaryIPLimitReached"}', value: 1}
           - {labels: '{alertname="ApiaryQuotaReached", host="a", quota="event-rate"}', value: 1}
-  - name: one of two communities near its storage quota
+  - name: two of three communities near a quota
     interval: 1m
     input_series:
-      - {series: 'apiary_ingest_quota_used_bytes{relay="r", host="a"}', values: 95x20}
-      - {series: 'apiary_ingest_quota_used_bytes{relay="r", host="b"}', values: 85x20}
-      - {series: 'apiary_ingest_quota_limit_bytes{relay="r", host="a"}', values: 100x20}
-      - {series: 'apiary_ingest_quota_limit_bytes{relay="r", host="b"}', values: 100x20}
+      - {series: 'apiary_ingest_quota_used_ratio{relay="r", host="a", quota="channels", flag="--ingest.channels-per-community"}', values: 0.95x20}
+      - {series: 'apiary_ingest_quota_used_ratio{relay="r", host="b", quota="groups"}', values: 0.85x20}
+      - {series: 'apiary_media_quota_used_ratio{relay="r", host="c", quota="media-size", flag="--media.community-quota"}', values: 0.9x20}
     promql_expr_test:
-      - expr: count by (alertname, host) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, host, flag) (ALERTS{alertstate="firing"})
         eval_time: 10m
         exp_samples:
-          - {labels: '{alertname="ApiaryStorageQuotaAlmostFull", host="a"}', value: 1}
+          - {labels: '{alertname="ApiaryStorageQuotaAlmostFull", host="a", flag="--ingest.channels-per-community"}', value: 1}
+          - {labels: '{alertname="ApiaryStorageQuotaAlmostFull", host="c", flag="--media.community-quota"}', value: 1}
   - name: repeated Git failures, a single failure and rejections
     interval: 1m
     input_series:

@@ -82,7 +82,7 @@ var tables = []Table{
 	{
 		Name: "ingest.communities", Key: "id", NoPurge: "deleted last", NoFence: underLock,
 		// A declaration belongs to the installation, and a copy must not point to another one's.
-		Omit: []string{"retention_started_at", "declared", "declared_in"},
+		Omit: []string{"retention_started_at", "declared", "declared_in", "conversation_count"},
 	},
 	{Name: "ingest.community_hosts", NoBackup: inManifest, NoPurge: "the hosts stay reserved"},
 	{Name: "ingest.community_deletions", NoBackup: "refers to deleted data", NoPurge: "reports the deletion"},
@@ -120,6 +120,7 @@ var tables = []Table{
 	{Name: "ingest.transfer_approvals", NoFence: underLock},
 	{Name: "ingest.names", NoFence: underLock},
 	{Name: "ingest.huddle_chats", NoFence: underLock},
+	{Name: "ingest.chat_syncs", NoFence: underLock},
 
 	// State that follows from events.
 	{Name: "ingest.held_events", NoFence: underLock},

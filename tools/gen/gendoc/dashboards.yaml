@@ -67,12 +67,13 @@ overview:
       rate: apiary_pool_refusals_total
       by: pool, scope
     - title: Quota usage
-      help: The ten fullest quotas. Empty unless a community has a connection, rate or event-size quota.
+      help: The ten fullest quotas. Empty unless a community has a connection, rate or event-size quota, or has used half of another limit.
       empty: No quota is set
       expr: >-
         topk(10, sum by (host, quota) (rate(apiary_gateway_quota_allowed_total{}[]) or apiary_gateway_quota_connections{})
         / max by (host, quota) (apiary_gateway_quota_limit{})
-        or max by (host, quota) (apiary_ingest_quota_used_bytes{} / apiary_ingest_quota_limit_bytes{}))
+        or max by (host, quota) (apiary_ingest_quota_used_bytes{} / apiary_ingest_quota_limit_bytes{})
+        or max by (host, quota) (apiary_ingest_quota_used_ratio{} or apiary_media_quota_used_ratio{}))
       by: host, quota
       unit: percentunit
 writes:

@@ -216,6 +216,28 @@ FOR EACH STATEMENT EXECUTE FUNCTION ingest.count_channel_members();
 CREATE OR REPLACE TRIGGER count_removed AFTER DELETE ON ingest.channel_members REFERENCING OLD TABLE AS changed
 FOR EACH STATEMENT EXECUTE FUNCTION ingest.count_channel_members();
 
+-- Keeps communities.conversation_count.
+CREATE OR REPLACE FUNCTION ingest.count_conversations() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+    d record;
+BEGIN
+    FOR d IN SELECT community_id, count(*) * CASE TG_OP WHEN 'INSERT' THEN 1 ELSE -1 END AS n
+        FROM changed WHERE type = 'dm' GROUP BY 1
+    LOOP
+        UPDATE ingest.communities c SET conversation_count = coalesce(c.conversation_count + d.n, (
+            SELECT count(*) FROM ingest.channels ch WHERE ch.community_id = c.id AND ch.participants IS NOT NULL))
+        WHERE c.id = d.community_id;
+    END LOOP;
+    RETURN NULL;
+END
+$$;
+
+CREATE OR REPLACE TRIGGER count_added AFTER INSERT ON ingest.channels REFERENCING NEW TABLE AS changed
+FOR EACH STATEMENT EXECUTE FUNCTION ingest.count_conversations();
+
+CREATE OR REPLACE TRIGGER count_removed AFTER DELETE ON ingest.channels REFERENCING OLD TABLE AS changed
+FOR EACH STATEMENT EXECUTE FUNCTION ingest.count_conversations();
+
 -- Keeps channels.widened_at, and so changes a channel's fingerprint. Narrowing the channel again does not restore
 -- the fingerprint, because the new members stay. A move copies the column.
 CREATE OR REPLACE FUNCTION ingest.mark_widened() RETURNS trigger LANGUAGE plpgsql AS $$

@@ -6,12 +6,16 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/diagnose"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -148,4 +152,74 @@ func TestQuota_ExactUnderConcurrency(t *testing.T) {
 	require.Equal(t, 7, createdBy("dm", "alice", "bot", "carol"))
 	require.LessOrEqual(t, createdBy("dm", "alice", "bot"), 4)
 	require.LessOrEqual(t, createdBy("dm", "carol"), 4)
+}
+
+func TestQuota_LimitsAClosedCommunitysConversationsOnlyByMember(t *testing.T) {
+	f := newCommandFixture(t)
+	f.Configure(func(c *storetest.Config) { c.Conversations = channel.Quota{Member: 2, Community: 1} })
+	closed := f.NewClosedCommunity()
+	open := func(by, with string) policy.Verdict {
+		return f.Submit(f.Command(closed, by, nostr.KindOpenConversation, pTags(with)...))
+	}
+	require.True(t, open("bob", "carol").Accepted())
+	require.True(t, open("bob", "admin").Accepted())
+	require.Equal(t, memberQuotaReached(2, "conversations"), open("bob", "second"))
+
+	// The count is missing after an upgrade.
+	f.Exec(`UPDATE ingest.communities SET access = 'open', conversation_count = NULL WHERE id <> $1`)
+	require.Equal(t, communityQuotaReached(1, "conversations"), open("carol", "admin"))
+}
+
+// entriesRead returns the number of entries that work reads in the indexes of a table.
+func entriesRead(f *storetest.Fixture, table string, work func()) int {
+	total := func() int {
+		for _, conn := range append(f.Events.Pool.AcquireAllIdle(f.T.Context()), f.Admin.AcquireAllIdle(f.T.Context())...) {
+			_, err := conn.Exec(f.T.Context(), `SELECT pg_stat_force_next_flush()`)
+			conn.Release()
+			require.NoError(f.T, err)
+		}
+		return f.Count(`SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE relname = $1`, table)
+	}
+	before := total()
+	work()
+	return total() - before
+}
+
+func TestQuota_ReadsNoOtherConversations(t *testing.T) {
+	const others = 1000
+	f := newCommandFixture(t)
+	f.Configure(func(c *storetest.Config) {
+		c.Channels = channel.Quota{Member: 5, Community: 5}
+		c.Conversations = channel.Quota{Member: 5, Community: others + 1}
+	})
+	f.Exec(`INSERT INTO ingest.channels (community_id, h, type, visibility, participants, created_by)
+SELECT $1, n, 'dm', 'private', sha256(int4send(n)), sha256('') FROM generate_series(1, $2::int) AS n`, others)
+	require.Less(t, entriesRead(f.Fixture, "channels", func() {
+		f.open("alice", "bob")
+		f.CreateChannel("new", nostrtest.Tag("name", "New"), nostrtest.Tag("unique_name"))
+	}), others/4)
+	require.Equal(t, communityQuotaReached(others+1, "conversations"),
+		f.Submit(f.newCommand("alice", nostr.KindOpenConversation, pTags("carol")...)))
+	f.Exec(`DELETE FROM ingest.channels WHERE community_id = $1 AND h = '1'`)
+	f.open("alice", "carol")
+}
+
+func TestHeadroom_ExportsALimitWhileItIsHalfFull(t *testing.T) {
+	f := newCommandFixture(t)
+	monitor := diagnose.Headroom(f.Events.Pool, diagnose.Quotas{Channels: 2})
+	reader := metric.NewManualReader()
+	require.NoError(t, monitor.Observe(metric.NewMeterProvider(metric.WithReader(reader)).Meter("test"), "used"))
+	collect := func() []metricdata.ScopeMetrics {
+		require.NoError(t, monitor.Refresh(t.Context()))
+		var collected metricdata.ResourceMetrics
+		require.NoError(t, reader.Collect(t.Context(), &collected))
+		return collected.ScopeMetrics
+	}
+	f.CreateChannel("hall")
+	point := collect()[0].Metrics[0].Data.(metricdata.Gauge[float64]).DataPoints[0]
+	require.InDelta(t, 0.5, point.Value, 0)
+	require.Equal(t, "flag=--ingest.channels-per-community,host=one.example,quota=channels",
+		point.Attributes.Encoded(attribute.DefaultEncoder()))
+	f.MustSend("owner", nostr.KindDeleteChannel, "hall")
+	require.Empty(t, collect())
 }

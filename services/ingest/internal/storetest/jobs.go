@@ -37,6 +37,12 @@ func (f *Fixture) Trash() *trash.Server {
 	return &trash.Server{DB: f.Events, Communities: f.Communities}
 }
 
+// SettleChats runs the job that makes huddles' chats follow their channels until it has no work.
+func (f *Fixture) SettleChats() {
+	f.T.Helper()
+	f.drain(f.Trash().SyncChats)
+}
+
 // EmptyTrash erases what is in the trash, as if its period had passed. A channel's events wait for their own sweep.
 func (f *Fixture) EmptyTrash() {
 	f.T.Helper()

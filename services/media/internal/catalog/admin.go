@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/platform/limit/headroom"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
@@ -21,6 +22,15 @@ SELECT pubkey, blobs, bytes FROM media.key_usage WHERE community_id = $1 ORDER B
 
 var sqlCommunityQuota = stmt.Query3[tenant.ID, string, int64, int64](`
 SELECT coalesce((SELECT (quotas ->> $2)::bigint FROM ingest.communities WHERE id = $1), $3)`)
+
+var sqlQuotaUsage = stmt.Query2[string, int64, headroom.Usage](headroom.Query(`
+($1::text, '--media.community-quota', (SELECT m.bytes FROM media.communities m WHERE m.id = c.id),
+    coalesce((c.quotas ->> $1::text)::bigint, $2))`), stmt.Scans("communities"), stmt.Uses("community_hosts_community"))
+
+// QuotaUsage returns the communities that have used the most of their quotas.
+func (c *Catalog) QuotaUsage(ctx context.Context) ([]headroom.Usage, error) {
+	return sqlQuotaUsage(quota.MediaSize, c.CommunityQuota).All(ctx, c.DB)
+}
 
 // communityQuota returns the operator's override of CommunityQuota, or else that default.
 func (c *Catalog) communityQuota(ctx context.Context, db stmt.DB, community tenant.ID) (size int64, err error) {

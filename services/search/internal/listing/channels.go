@@ -74,8 +74,7 @@ FROM (
         WHERE @ids::text[] IS NULL AND @joined AND m.community_id = @community AND m.pubkey = `+self+`
         UNION ALL
         SELECT * FROM ingest.channels ch
-        WHERE @ids::text[] IS NULL AND NOT @joined AND ch.community_id = @community AND ch.type <> 'dm'
-            AND public.whole_community(ch.community_id)
+        WHERE @ids::text[] IS NULL AND NOT @joined AND ch.community_id = @community AND ch.participants IS NULL
     ) AS ch
     CROSS JOIN LATERAL (
         SELECT ingest.fold_case(ch.name) AS name, (SELECT ingest.fold_case(@search)) AS search OFFSET 0) AS folded
@@ -86,8 +85,7 @@ FROM (
 ) AS ch
 WHERE `+access.ReaderAdmitted+` AND `+access.ReadableChannel+`
 ORDER BY ch.position LIMIT @limit`,
-	stmt.Uses("channel_members_order", "channel_members_pubkey", "community_members_guests"),
-	stmt.ScansCommunity("channels"))
+	stmt.Uses("channel_members_order", "channel_members_pubkey", "community_members_guests", "channels_named"))
 
 var errCursor = fault.New(fault.Invalid, "cursor must be the value of next in the previous page")
 

@@ -67,8 +67,8 @@ type channelNamesRow struct {
 }
 
 var sqlChannelNames = stmt.Query1[tenant.ID, channelNamesRow](`
-SELECT h, name FROM ingest.channels WHERE community_id = $1 AND public.whole_community(community_id) AND type <> 'dm'`,
-	stmt.ScansCommunity("channels"))
+SELECT h, name FROM ingest.channels WHERE community_id = $1 AND participants IS NULL`,
+	stmt.Uses("channels_named"))
 
 // ChannelsNamed returns the IDs of the channels that have one of the names, compared by
 // fulltext.NameKey. It does not check access, so the result must only be used to narrow a query.

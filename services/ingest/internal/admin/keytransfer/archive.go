@@ -47,7 +47,7 @@ WHERE a.community_id = $1 AND a.kind = 0 AND a.pubkey = $2 AND a.d = ''`)
 // These limits keep the list, at 73 bytes per key, and the announcement within policy.MaxEmitBytes,
 // together with a member list or the announcements of one import call.
 const (
-	maxArchived         = 3000
+	MaxArchived         = 3000
 	maxArchiveTextBytes = 4096
 )
 
@@ -155,12 +155,12 @@ func setArchived(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.V
 			return policy.Verdict{}, err
 		}
 	default:
-		tag, err := sqlArchive(tx.Community, target, maxArchived).Exec(ctx, tx.Conn)
+		tag, err := sqlArchive(tx.Community, target, MaxArchived).Exec(ctx, tx.Conn)
 		if err != nil {
 			return policy.Verdict{}, fmt.Errorf("archive identity: %w", err)
 		}
 		if tag.RowsAffected() == 0 {
-			return policy.Restricted(fmt.Sprintf("archived identity limit reached (maximum %d)", maxArchived)), nil
+			return policy.Restricted(fmt.Sprintf("archived identity limit reached (maximum %d)", MaxArchived)), nil
 		}
 	}
 	tx.Emit(announcement)
@@ -178,7 +178,7 @@ func ImportArchived(ctx context.Context, tx *txn.Tx, target nostr.PubKey, archiv
 		tx.Audit(audit.IdentityUnarchived, audit.User(target))
 		return cmp.Or(tx.Run(ctx, "unarchive identity", sqlUnarchive(tx.Community, target)), emitList(ctx, tx))
 	}
-	tag, err := sqlArchive(tx.Community, target, maxArchived).Exec(ctx, tx.Conn)
+	tag, err := sqlArchive(tx.Community, target, MaxArchived).Exec(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("archive identity: %w", err)
 	}
@@ -200,10 +200,10 @@ func answer(tx *txn.Tx, target nostr.PubKey, consent string) txn.Draft {
 	return d
 }
 
-// emitList emits the list of archived keys (kind 13535), up to maxArchived of them.
+// emitList emits the list of archived keys (kind 13535), up to MaxArchived of them.
 func emitList(ctx context.Context, tx *txn.Tx) error {
 	var keys []string
-	if err := sqlArchived(tx.Community, maxArchived).Scan(ctx, tx.Conn, &keys); err != nil {
+	if err := sqlArchived(tx.Community, MaxArchived).Scan(ctx, tx.Conn, &keys); err != nil {
 		return fmt.Errorf("list archived identities: %w", err)
 	}
 	list := txn.Draft{Kind: nostr.KindArchivedIdentities, Tags: nostr.Tags{{"-"}}}

@@ -59,10 +59,13 @@ WHERE ($2::text = '' OR p.position < $2) AND (i.type <> 'channel' OR i.deleted_b
 ORDER BY p.position DESC LIMIT $3`, usesItems, scansItems)
 
 // dueItems ends a query for the items of community c that were deleted before $1. The period starts again when a
-// legal hold ends.
+// legal hold ends. A huddle's chat waits for its channel, whose restore may not have reached it yet.
 var dueItems = `FROM ` + itemsOf("c.id") + ` AS i
     WHERE NOT c.legal_hold AND greatest(i.deleted_at, c.hold_changed_at) < $1
-        AND NOT public.is_backdated(greatest(i.deleted_at, c.hold_changed_at), $1)`
+        AND NOT public.is_backdated(greatest(i.deleted_at, c.hold_changed_at), $1)
+        AND NOT (i.type = 'channel' AND i.deleted_by IS NULL AND EXISTS (
+            SELECT FROM ingest.huddle_chats_by_channel_id(c.id, i.channel_id) AS chat
+            CROSS JOIN ingest.channels_by_id(c.id, chat.parent_id) AS parent))`
 
 var sqlDueCommunities = stmt.Query2[clock.Time, int, tenant.ID](`
 SELECT c.id FROM ingest.communities c WHERE c.deleting_at IS NULL AND EXISTS (SELECT `+dueItems+` OFFSET 0)

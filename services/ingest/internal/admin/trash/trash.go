@@ -134,7 +134,7 @@ func erase(ctx context.Context, tx *txn.Tx, item api.TrashRef) error {
 	tx.Audit(audit.TrashErased, auditObject(item))
 	switch item.Type {
 	case api.TrashChannel:
-		return channel.Erase(ctx, tx, item.ID, func(id int64) error { return repos.EraseWithChannel(ctx, tx, id) })
+		return channel.Erase(ctx, tx, item.ID, repos.EraseWithChannel)
 	case api.TrashMessage:
 		ev, err := readMessage(ctx, tx, item.ID)
 		if err == nil {

@@ -12,11 +12,11 @@ import (
 )
 
 // sqlHasContent reports whether a channel has anything other than commands, system messages, state
-// events and huddle guidelines.
+// events and huddle guidelines. The chats of its own huddles count, because they would be erased with it.
 var sqlHasContent = stmt.Query2[tenant.ID, int64, bool](`
 SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND channel_id = $2
-    AND kind NOT IN (40099, 48106) AND kind NOT BETWEEN 9000 AND 9022 AND kind NOT BETWEEN 39000 AND 39009)`,
-	stmt.Uses("events_channel"))
+    AND kind NOT IN (40099, 48106) AND kind NOT BETWEEN 9000 AND 9022 AND kind NOT BETWEEN 39000 AND 39009)
+    OR `+hasChats, stmt.Uses("events_channel", "huddle_chats_order"), stmt.ScansCommunity("huddles"))
 
 // Enter makes tx.Actor a member of h, the backing channel of a huddle. The caller has authorized it.
 func Enter(ctx context.Context, tx *txn.Tx, h string) error {

@@ -3,7 +3,6 @@ package channel
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
@@ -18,18 +17,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
-
-// sqlChats returns the chats of channel $2's huddles, except those that were deleted separately. The others follow
-// the channel through the trash, where their deleted_by is NULL. $3 selects the deleted chats or the live ones.
-var sqlChats = stmt.Query3[tenant.ID, int64, bool, string](`
-SELECT c.h FROM (
-    SELECT channel_id FROM ingest.huddle_chats WHERE parent_id = $2 AND community_id = $1
-    UNION
-    SELECT channel_id FROM ingest.huddles
-    WHERE community_id = $1 AND public.whole_community(community_id) AND parent_id = $2) AS chat
-CROSS JOIN ingest.channels_by_id($1, chat.channel_id) AS c
-WHERE c.deleted_by IS NULL AND (c.deleted_at IS NOT NULL) = $3`,
-	stmt.Uses("huddle_chats_parent"), stmt.ScansCommunity("huddles"))
 
 var sqlHideChannel = stmt.Exec3[tenant.ID, int64, []byte](`
 UPDATE ingest.channels
@@ -99,11 +86,13 @@ func destroy(ctx context.Context, tx *txn.Tx, ch *Channel) error {
 	if err := notifyMembers(ctx, tx, ch, nostr.KindMemberRemoved); err != nil {
 		return err
 	}
-	return hideWithChats(ctx, tx, ch, tx.Actor[:])
+	if err := hide(ctx, tx, ch, tx.Actor[:]); err != nil {
+		return err
+	}
+	return syncChats(ctx, tx, allChatsOf(ch), nil)
 }
 
-// hideWithChats emits no events, because the number of chats could exceed any budget.
-func hideWithChats(ctx context.Context, tx *txn.Tx, ch *Channel, deletedBy []byte) error {
+func hide(ctx context.Context, tx *txn.Tx, ch *Channel, deletedBy []byte) error {
 	// Fanout must not deliver this transaction's events based on access that it cached earlier.
 	if err := bumpACL(ctx, tx, ch); err != nil {
 		return err
@@ -111,37 +100,17 @@ func hideWithChats(ctx context.Context, tx *txn.Tx, ch *Channel, deletedBy []byt
 	if err := tx.Run(ctx, "hide members", sqlHideMembers(tx.Community, ch.ID)); err != nil {
 		return err
 	}
-	if err := tx.Run(ctx, "hide channel", sqlHideChannel(tx.Community, ch.ID, deletedBy)); err != nil {
-		return err
-	}
-	return eachChat(ctx, tx, sqlChats(tx.Community, ch.ID, false), func(h string) error {
-		chat, err := Load(ctx, tx, h, tx.Actor)
-		if err != nil {
-			return err
-		}
-		return hideWithChats(ctx, tx, chat, nil)
-	})
-}
-
-func eachChat(ctx context.Context, tx *txn.Tx, query *stmt.Rows[string], visit func(h string) error) error {
-	chats, err := query.All(ctx, tx.Conn)
-	if err != nil {
-		return fmt.Errorf("find huddle chats: %w", err)
-	}
-	for _, h := range chats {
-		// A chat that has served two huddles can be reached twice.
-		if err := visit(h); err != nil && !errors.Is(err, pgx.ErrNoRows) {
-			return err
-		}
-	}
-	return nil
+	return tx.Run(ctx, "hide channel", sqlHideChannel(tx.Community, ch.ID, deletedBy))
 }
 
 // Restore brings back the deleted channel h with those of its members who have not left meanwhile, and returns it.
 // It returns pgx.ErrNoRows if there is no such channel. It requires the community lock.
 func Restore(ctx context.Context, tx *txn.Tx, h string) (*Channel, error) {
-	ch, err := showWithChats(ctx, tx, h)
+	ch, err := show(ctx, tx, h)
 	if err != nil {
+		return nil, err
+	}
+	if err := syncChats(ctx, tx, allChatsOf(ch), nil); err != nil {
 		return nil, err
 	}
 	if err := notifyMembers(ctx, tx, ch, nostr.KindMemberAdded); err != nil {
@@ -150,7 +119,7 @@ func Restore(ctx context.Context, tx *txn.Tx, h string) (*Channel, error) {
 	return ch, emitSnapshot(ctx, tx, ch, allParts)
 }
 
-func showWithChats(ctx context.Context, tx *txn.Tx, h string) (*Channel, error) {
+func show(ctx context.Context, tx *txn.Tx, h string) (*Channel, error) {
 	id, err := sqlShowChannel(tx.Community, h).One(ctx, tx.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("restore channel: %w", err)
@@ -166,32 +135,30 @@ func showWithChats(ctx context.Context, tx *txn.Tx, h string) (*Channel, error) 
 	if err != nil {
 		return nil, err
 	}
-	if err := bumpACL(ctx, tx, ch); err != nil {
-		return nil, err
-	}
-	return ch, eachChat(ctx, tx, sqlChats(tx.Community, id, true), func(chat string) error {
-		_, err := showWithChats(ctx, tx, chat)
-		return err
-	})
+	return ch, bumpACL(ctx, tx, ch)
 }
 
-// Erase frees the IDs of the deleted channel h and its huddles' chats, and leaves their events to
-// Store.SweepDeleted. It calls erased with the database key of each. It returns pgx.ErrNoRows if there is no such
-// channel. It requires the community lock.
-func Erase(ctx context.Context, tx *txn.Tx, h string, erased func(id int64) error) error {
+// OnErase is called with the database key of each erased channel, in the same transaction.
+type OnErase func(ctx context.Context, tx *txn.Tx, id int64) error
+
+// Erase frees the ID of the deleted channel h, and leaves its events to Store.SweepDeleted. Its huddles' chats
+// follow. It returns pgx.ErrNoRows if there is no such channel. It requires the community lock.
+func Erase(ctx context.Context, tx *txn.Tx, h string, erased OnErase) error {
 	ch, err := Read(ctx, tx.Reader, h)
 	if err != nil || !ch.Deleted {
 		return cmp.Or(err, pgx.ErrNoRows)
 	}
+	if err := erase(ctx, tx, ch, erased); err != nil {
+		return err
+	}
+	return syncChats(ctx, tx, allChatsOf(ch), erased)
+}
+
+func erase(ctx context.Context, tx *txn.Tx, ch *Channel, erased OnErase) error {
 	if err := tx.Run(ctx, "erase channel", sqlDropChannel(tx.Community, ch.ID, true)); err != nil {
 		return err
 	}
-	if err := erased(ch.ID); err != nil {
-		return err
-	}
-	return eachChat(ctx, tx, sqlChats(tx.Community, ch.ID, true), func(chat string) error {
-		return Erase(ctx, tx, chat, erased)
-	})
+	return erased(ctx, tx, ch.ID)
 }
 
 // dropChannel deletes a channel for good.

@@ -26,10 +26,10 @@ type namesakeArgs struct {
 // It scans the community's channels, which the quota bounds.
 var sqlNamesake = stmt.Query[namesakeArgs, bool](`
 SELECT ch.archived_at IS NOT NULL FROM ingest.channels ch
-WHERE ch.community_id = @community AND public.whole_community(ch.community_id) AND ch.h <> @channel AND ch.type <> 'dm'
+WHERE ch.community_id = @community AND ch.participants IS NULL AND ch.h IS DISTINCT FROM @channel
     AND ingest.fold_case(ch.name) = (SELECT ingest.fold_case(@name))
     AND `+access.SeesChannel("@community", "ch", "@actor")+`
-ORDER BY 1 LIMIT 1`, stmt.ScansCommunity("channels"))
+ORDER BY 1 LIMIT 1`, stmt.Uses("channels_named"))
 
 // CheckName rejects a command with a unique_name tag if another channel has the name, ignoring
 // case. NIP-29 allows duplicates, so the client must ask for the check. Hidden channels do not

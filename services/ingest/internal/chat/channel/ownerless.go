@@ -22,9 +22,9 @@ var isOwnerless = access.Ownerless("$1", "ch") + ` AND ch.deleted_at IS NULL
 
 var sqlListOwnerless = stmt.Query3[tenant.ID, string, int, api.OwnerlessChannel](`
 SELECT ch.h AS id, ch.name, ch.visibility = 'private' AS private FROM (
-    SELECT * FROM ingest.channels WHERE community_id = $1 AND public.whole_community(community_id) OFFSET 0) AS ch
+    SELECT * FROM ingest.channels WHERE community_id = $1 AND participants IS NULL OFFSET 0) AS ch
 WHERE ch.h > $2 AND `+isOwnerless+`
-ORDER BY ch.h LIMIT $3`, stmt.Uses("channel_members_order"), stmt.ScansCommunity("channels"))
+ORDER BY ch.h LIMIT $3`, stmt.Uses("channel_members_order", "channels_named"))
 
 var sqlIsOwnerless = stmt.Query2[tenant.ID, int64, bool](`
 SELECT `+isOwnerless+` FROM ingest.channels_by_id($1, $2) AS ch`, stmt.Uses("channel_members_order"))

@@ -12,23 +12,32 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
+// SQL expressions for what counts toward Quota.Community in c, a row of ingest.communities.
+const (
+	// CountedChannels reads the index channels_named.
+	CountedChannels = `(SELECT count(*) FROM ingest.channels ch
+    WHERE ch.community_id = c.id AND ch.participants IS NULL AND ch.deleted_at IS NULL)`
+
+	// CountedConversations is 0 for a closed community, where the quota per member is a bound. It reads the
+	// index channels_participants only until a trigger has stored the count.
+	CountedConversations = `CASE WHEN c.access = 'closed' THEN 0 ELSE coalesce(c.conversation_count,
+    (SELECT count(*) FROM ingest.channels ch WHERE ch.community_id = c.id AND ch.participants IS NOT NULL)) END`
+)
+
 type quotaUsageArgs struct {
-	Community      tenant.ID
-	Actor          nostr.PubKey
-	Types          []string
-	MemberLimit    int
-	CommunityLimit int
+	Community   tenant.ID
+	Actor       nostr.PubKey
+	Types       []string
+	MemberLimit int
 }
 
 type quotaUsageRow struct {
-	ByMember    int
-	Total       int
-	IsModerator bool
+	ByMember int
+	Total    int
 }
 
-// sqlQuotaUsage counts the channels of types @types created by user @actor together with its owner and
-// agents (up to @member_limit), and in the whole community (up to @community_limit). Also returns
-// whether the user is a moderator.
+// sqlQuotaUsage counts the channels of types @types in the whole community, and those created by user
+// @actor together with its owner and agents (up to @member_limit). The latter is 0 for a moderator.
 var sqlQuotaUsage = stmt.Query[quotaUsageArgs, quotaUsageRow](`
 WITH member AS MATERIALIZED (
     SELECT coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = @actor),
@@ -39,20 +48,16 @@ WITH member AS MATERIALIZED (
     SELECT a.pubkey FROM ingest.agents a WHERE a.owner = (SELECT key FROM member) AND a.community_id = @community
 )
 SELECT
-    (SELECT count(*) FROM (
+    CASE WHEN `+access.Moderator("@community", "@actor")+` THEN 0 ELSE (SELECT count(*) FROM (
         SELECT FROM creator CROSS JOIN unnest(@types::text[]) AS t (type)
         CROSS JOIN LATERAL (
-            SELECT FROM ingest.channels c
-            WHERE c.type = t.type AND c.community_id = @community AND c.created_by = creator.key
-                AND c.deleted_at IS NULL LIMIT @member_limit
-        ) AS c LIMIT @member_limit) AS created) AS by_member,
-    (SELECT count(*) FROM (
-        SELECT FROM unnest(@types::text[]) AS t (type)
-        CROSS JOIN LATERAL (SELECT FROM ingest.channels c WHERE c.type = t.type AND c.community_id = @community
-            AND public.whole_community(c.community_id) AND c.deleted_at IS NULL LIMIT @community_limit) AS c
-        LIMIT @community_limit) AS created) AS total,
-    `+access.Moderator("@community", "@actor")+` AS is_moderator`,
-	stmt.Uses("agents_owner", "channels_creator"), stmt.ScansCommunity("channels"))
+            SELECT FROM ingest.channels ch
+            WHERE ch.type = t.type AND ch.community_id = @community AND ch.created_by = creator.key
+                AND ch.deleted_at IS NULL LIMIT @member_limit
+        ) AS ch LIMIT @member_limit) AS created) END AS by_member,
+    CASE WHEN 'dm' = ANY (@types::text[]) THEN `+CountedConversations+` ELSE `+CountedChannels+` END AS total
+FROM ingest.communities_by_id(@community) AS c`,
+	stmt.Uses("agents_owner", "channels_creator", "channels_named", "channels_participants"))
 
 // Quota limits the number of channels or conversations, including archived ones but not deleted ones.
 // Zero means unlimited.
@@ -60,7 +65,7 @@ type Quota struct {
 	// Member limits the number created by one user and that user's agents combined. Community owners
 	// and admins are exempt.
 	Member int
-	// Community limits the total per community.
+	// Community limits the total per community, except for a closed community's conversations.
 	Community int
 }
 
@@ -70,17 +75,14 @@ func (q Quota) Check(ctx context.Context, tx *txn.Tx, noun string, types ...stri
 	if q == (Quota{}) {
 		return policy.Verdict{}, nil
 	}
-	args := quotaUsageArgs{
-		Community: tx.Community, Actor: tx.Actor, Types: types, MemberLimit: q.Member,
-		CommunityLimit: q.Community,
-	}
+	args := quotaUsageArgs{Community: tx.Community, Actor: tx.Actor, Types: types, MemberLimit: q.Member}
 	row, err := sqlQuotaUsage(args).One(ctx, tx.Conn)
 	switch {
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("count %s: %w", noun, err)
 	case q.Community > 0 && row.Total >= q.Community:
 		return policy.Restricted(fmt.Sprintf("the community has reached its limit of %d %s", q.Community, noun)), nil
-	case q.Member > 0 && row.ByMember >= q.Member && !row.IsModerator:
+	case q.Member > 0 && row.ByMember >= q.Member:
 		return policy.Restricted(fmt.Sprintf("you and your agents have reached the limit of %d %s", q.Member, noun)), nil
 	}
 	return policy.Verdict{}, nil

@@ -33,7 +33,9 @@ type strayReadersRow struct {
 // deleted parent until that is restored.
 var sqlStrayReaders = stmt.Query3[tenant.ID, []int64, [][]byte, strayReadersRow](`
 WITH chats AS (
-    SELECT channel_id, parent_id FROM ingest.huddle_chats WHERE parent_id = ANY ($2::bigint[]) AND community_id = $1
+    SELECT channel_id, parent_id FROM ingest.huddle_chats WHERE community_id = $1 AND parent_id = ANY (ARRAY(
+        SELECT p.id FROM unnest($2::bigint[]) AS q (id)
+        JOIN ingest.channels_by_id($1, q.id) AS p ON p.deleted_at IS NULL))
     UNION
     SELECT channel_id, parent_id FROM unnest($2 || ARRAY(
         SELECT unnest(ARRAY(SELECT channel_id FROM ingest.channel_members WHERE community_id = $1 AND pubkey = q.key))

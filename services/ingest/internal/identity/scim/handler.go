@@ -106,7 +106,7 @@ func (h handler) Get(r *http.Request, id string) (out scim.Resource, err error) 
 // GetAll implements scim.ResourceHandler. It supports the filters that providers use to find a
 // resource; see query.
 func (h handler) GetAll(r *http.Request, params scim.ListRequestParams) (out scim.Page, err error) {
-	q := query{offset: min(params.StartIndex, maxUsers+1) - 1, limit: params.Count}
+	q := query{offset: min(params.StartIndex, MaxUsers+1) - 1, limit: params.Count}
 	out.Resources = []scim.Resource{}
 	err = h.server.read(r.Context(), func(ctx context.Context, db txn.Reader) error {
 		if params.FilterValidator != nil {

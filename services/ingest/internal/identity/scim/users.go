@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	// maxUsers is the number of people, including deleted ones, at which a community accepts no new user.
-	maxUsers = 50_000
+	// MaxUsers is the number of people, including deleted ones, at which a community accepts no new user.
+	MaxUsers = 50_000
 	// maxUserBytes is the maximum size of a user's stored attributes as JSON.
 	maxUserBytes = 8 << 10
 )
@@ -148,7 +148,7 @@ DELETE FROM ingest.people WHERE community_id = $1 AND id = $2 AND subject IS NUL
 
 var (
 	errUserExists   = fault.New(fault.Exists, "another user has this userName or externalId")
-	errTooManyUsers = fault.New(fault.Restricted, fmt.Sprintf("too many users (maximum %d)", maxUsers))
+	errTooManyUsers = fault.New(fault.Restricted, fmt.Sprintf("too many users (maximum %d)", MaxUsers))
 )
 
 // users stores SCIM users as rows of ingest.people.
@@ -301,7 +301,7 @@ func choosePerson(ctx context.Context, tx *txn.Tx, before account.Person, id, na
 	case holder != "" || before.ID != "":
 		return cmp.Or(holder, before.ID), nil
 	}
-	switch err := sqlInsertPerson(tx.Community, maxUsers).Scan(ctx, tx.Conn, &holder); {
+	switch err := sqlInsertPerson(tx.Community, MaxUsers).Scan(ctx, tx.Conn, &holder); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return "", errTooManyUsers
 	case err != nil:
