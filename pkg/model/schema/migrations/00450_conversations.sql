@@ -1,4 +1,4 @@
--- Keeps the work under a community's lock independent of its conversations and huddles (ADR 270).
+-- Keeps the work under a community's lock independent of its conversations and huddles.
 
 -- +goose Up
 

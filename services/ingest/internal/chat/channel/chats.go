@@ -15,7 +15,7 @@ import (
 )
 
 // The chats of a channel's huddles follow it through the trash, where their deleted_by is NULL. A channel can
-// have thousands, so a transaction moves one page and leaves the rest in ingest.chat_syncs (ADR 270).
+// have thousands, so a transaction moves one page and leaves the rest in ingest.chat_syncs (ADR 205).
 
 // ChatPage is the number of finished huddles whose chats one transaction hides, restores or erases.
 const ChatPage = 16
