@@ -13,12 +13,15 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/platform/datadir"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore/collector"
 )
 
 // probeDir holds the temporary objects of probeObjectStore.
 const probeDir = "healthcheck"
 
-const diskRemedy = "Free disk space or enlarge the volume. To limit growth, set quotas and a retention period."
+const diskRemedy = `Free disk space or enlarge the volume. "apiary objects" shows what deleted files still take. ` +
+	"To limit growth, set quotas and a retention period."
 
 // watchDisk records the free space of the data directory, which in the all-in-one also holds
 // Postgres. It logs a warning when the space becomes low.
@@ -45,6 +48,35 @@ func (s *Service) probeDisk(context.Context) ([]*clusterstatus.Finding, error) {
 	}
 	problem := fmt.Sprintf("the disk of %s has only %d MiB free", s.dataDir, space.Free>>20)
 	return []*clusterstatus.Finding{clusterstatus.Warning(problem, diskRemedy)}, nil
+}
+
+// watchStore looks for another database that uses the object store, and reports one.
+func (s *Service) watchStore(ctx context.Context) error {
+	err := s.watcher.Step(ctx)
+	if err != nil && !collector.IsRefusal(err) {
+		return err
+	}
+	wasShared := s.isShared
+	s.isShared = errors.Is(err, collector.ErrShared)
+	if !s.isShared {
+		s.shared.Record(ctx, 0)
+		return nil
+	}
+	s.shared.Record(ctx, 1)
+	if !wasShared {
+		s.log.LogAttrs(ctx, slog.LevelWarn, "another database has used the object store, so deletion is off",
+			slog.String("fix", collector.SharedRemedy))
+	}
+	return nil
+}
+
+// probeOwner is a clusterstatus.Probe that reports another database that uses the object store.
+func (s *Service) probeOwner(ctx context.Context) ([]*clusterstatus.Finding, error) {
+	err := s.catalog.Collector().CheckShared(ctx)
+	if errors.Is(err, collector.ErrShared) {
+		return []*clusterstatus.Finding{clusterstatus.Error(fault.Message(err), collector.SharedRemedy)}, nil
+	}
+	return nil, err
 }
 
 // checkObjectStore reports a wrong bucket or credentials without writing anything.

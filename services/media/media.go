@@ -26,6 +26,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/limit/headroom"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore/collector"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore/marker"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -74,6 +75,10 @@ type Service struct {
 	git             *git.Server
 	gitTimeout      time.Duration
 	stored, garbage metric.Int64Gauge
+	waiting, shared metric.Int64Gauge
+
+	watcher  collector.Watcher // owned by watchStore
+	isShared bool              // owned by watchStore
 
 	marker   *marker.Writer // owned by markStore
 	dataDir  string
@@ -103,20 +108,21 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		DB: deps.DB, Writable: deps.Writable, Objects: objects,
 		KeyQuota: cfg.KeyQuota, CommunityQuota: cfg.CommunityQuota, MaxRepositorySize: cfg.Git.MaxRepoSize,
 	}
+	s.watcher.Collector = s.catalog.Collector()
 	cache, err := gitdir.NewCache(filepath.Join(deps.DataDir, "git-cache"), cfg.Git.Limits(), s.catalog,
 		deps.Log, deps.Meter)
 	if err != nil {
 		return nil, fmt.Errorf("create git cache: %w; set --data to a writable directory", err)
 	}
 	checker := members.New(s.catalog, deps.Agents)
-	var errs [6]error
+	var errs [8]error
 	s.blobs, errs[0] = server.New(cfg.Config, server.Deps{
 		Catalog: s.catalog, Spool: uploads, Members: checker, Log: deps.Log, Meter: deps.Meter,
 	})
 	s.stored, errs[1] = deps.Meter.Int64Gauge("apiary_media_stored", metric.WithUnit("By"),
 		metric.WithDescription("Bytes counted against community quotas in the whole cluster."))
 	s.garbage, errs[2] = deps.Meter.Int64Gauge("apiary_media_garbage_objects",
-		metric.WithDescription("Deleted or uncommitted objects in the whole cluster."))
+		metric.WithDescription("Objects in the whole cluster that are uncommitted, or due for deletion."))
 	s.git, errs[3] = git.New(cfg.Git, git.Deps{
 		Catalog: s.catalog, Cache: cache, Members: checker, Relay: deps.Relay, Log: deps.Log, Meter: deps.Meter,
 	})
@@ -124,6 +130,10 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		metric.WithDescription("Free space on the disk of the data directory."))
 	s.diskSize, errs[5] = deps.Meter.Int64Gauge("apiary_media_disk_size", metric.WithUnit("By"),
 		metric.WithDescription("Size of the disk of the data directory."))
+	s.waiting, errs[6] = deps.Meter.Int64Gauge("apiary_media_waiting", metric.WithUnit("By"),
+		metric.WithDescription("Bytes of deleted files and packs that the object store still holds."))
+	s.shared, errs[7] = deps.Meter.Int64Gauge("apiary_media_store_shared",
+		metric.WithDescription("1 if deletion is off because another database has used the object store."))
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, err
 	}
@@ -163,6 +173,10 @@ func (s *Service) jobs() []lifecycle.Job {
 	resetter := &clock.Resetter{DB: s.catalog.DB, Log: s.log, Resets: catalog.Resets()}
 	return append(shared,
 		job("marker", jobTimeout, lifecycle.Once(s.markStore)),
+		lifecycle.Job{
+			Name: "claim", Interval: collector.WatchInterval, Retry: collector.WatchInterval,
+			Step: lifecycle.Once(s.watchStore),
+		},
 		resetter.Job(),
 		job("disk", jobTimeout, lifecycle.Once(s.watchDisk)),
 		job("totals", jobTimeout, lifecycle.Once(s.recordTotals)),
@@ -193,12 +207,13 @@ func (s *Service) markStore(ctx context.Context) error {
 }
 
 func (s *Service) recordTotals(ctx context.Context) error {
-	stored, garbage, err := s.catalog.Totals(ctx)
+	totals, err := s.catalog.Totals(ctx)
 	if err != nil {
 		return err
 	}
-	s.stored.Record(ctx, stored)
-	s.garbage.Record(ctx, garbage)
+	s.stored.Record(ctx, totals.Bytes)
+	s.waiting.Record(ctx, totals.WaitingBytes)
+	s.garbage.Record(ctx, totals.Garbage)
 	return nil
 }
 

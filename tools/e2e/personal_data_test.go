@@ -166,11 +166,11 @@ func leavesOnlyWhatTheGuideLists(o *leaverScene) {
 	require.Empty(o, preview.Pending)
 
 	o.erase(o.oldKey)
-	o.count(`UPDATE media.garbage SET due_at = 'epoch' WHERE @community > 0`)
+	o.count(`UPDATE media.waiting_objects SET due_at = 'epoch' WHERE @community > 0`)
 	o.await(func() bool {
 		o.c.Settle(o, o.host)
 		return o.count(`SELECT FROM commitlog.entries WHERE community_id = @community AND type = 'removed'
-			UNION ALL SELECT FROM search.deletions UNION ALL SELECT FROM media.garbage`) == 0
+			UNION ALL SELECT FROM search.deletions UNION ALL SELECT FROM media.waiting_objects`) == 0
 	})
 	require.Equal(o, map[string][]string{
 		"channel":    {"ingest.channels", "ingest.events"},

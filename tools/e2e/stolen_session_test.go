@@ -212,7 +212,7 @@ func (x *theft) passDay() {
 	for _, column := range []string{
 		"ingest.channels deleted_at", "ingest.channels ttl_deadline", "ingest.deleted_channels deleted_at",
 		"ingest.banned_events decided_at", "ingest.communities retention_due_at", "ingest.communities retention_starts_at",
-		"media.blocked blocked_at", "media.repositories orphaned_at", "media.garbage due_at",
+		"media.blocked blocked_at", "media.repositories orphaned_at", "media.waiting_objects due_at",
 	} {
 		table, name, _ := strings.Cut(column, " ")
 		x.co.count(fmt.Sprintf(`UPDATE %s SET %[2]s = %[2]s - interval '1 day' WHERE @community > 0`, table, name))

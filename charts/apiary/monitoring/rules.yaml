@@ -307,6 +307,12 @@ groups:
         annotations:
           summary: "More than 5% of media requests fail."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarymediaerrors
+      - alert: ApiaryObjectStoreShared
+        expr: max by (relay) (apiary_media_store_shared{relay!=""}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Two databases have used one object store. Stop the copy, and run 'apiary objects --take-ownership' on the original."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryobjectstoreshared
       # A ratio would hide one broken repository among the healthy ones.
       - alert: ApiaryGitErrors
         expr: sum by (relay, operation) (increase(apiary_media_git_duration_seconds_count{relay!="", result="failed"}[1h])) > 3

@@ -358,6 +358,18 @@ tests:
         eval_time: 23m
         exp_samples:
           - {labels: '{alertname="ApiaryClockUnconfirmed"}', value: 1}
+  - name: a copy of the database starts to use the object store
+    interval: 1m
+    input_series:
+      - {series: 'apiary_media_store_shared{relay="r"}', values: 0x5 1x5}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="ApiaryObjectStoreShared"}', value: 1}
   - name: disks that are small, quiet, and filling quickly
     interval: 1m
     input_series:

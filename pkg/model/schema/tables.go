@@ -55,14 +55,16 @@ const (
 	rebuilt     = "rebuilt from the events"
 	inManifest  = "stored in the archive's manifest"
 	ofDatabase  = "describes this database"
+	ofStore     = "describes objects that nothing refers to"
 	ofReplicas  = "coordinates running replicas"
 	shortLived  = "expires within minutes"
 	lateOrTwice = "would be sent late or twice"
 
-	byService  = "its service deletes the rows when it receives the commitlog.Purge"
-	withParent = "deleted with the row that it refers to"
-	byRequest  = "deleted when the commitlog.Purge is requested or acknowledged"
-	relayWide  = "belongs to no community"
+	byService   = "its service deletes the rows when it receives the commitlog.Purge"
+	withParent  = "deleted with the row that it refers to"
+	byRequest   = "deleted when the commitlog.Purge is requested or acknowledged"
+	byCollector = "deleted with the objects, which outlive their community"
+	relayWide   = "belongs to no community"
 
 	underLock  = "written under the community lock, apart from pruning and the times of sweeps and token use"
 	withFenced = "written together with a fenced row"
@@ -196,7 +198,9 @@ var tables = []Table{
 	{Name: "media.blocked", NoPurge: withParent},
 	{Name: "media.repositories", NoPurge: byService},
 	{Name: "media.packs", NoPurge: withParent},
-	{Name: "media.garbage", Key: noKey, NoBackup: "refers to deleted data", NoPurge: "media consumes the rows"},
+	{Name: "media.garbage", Key: noKey, NoBackup: ofStore, NoPurge: byCollector},
+	{Name: "media.waiting_objects", NoBackup: ofStore, NoPurge: byCollector},
+	{Name: "media.waiting_usage", NoBackup: ofStore, NoPurge: byCollector},
 
 	// Workflows, incoming webhooks and notifications.
 	{Name: "workflow.definitions", NoPurge: byService},
@@ -234,6 +238,7 @@ var tables = []Table{
 	{Name: "ingest.escrow_secrets", Key: noKey, NoBackup: inManifest, NoPurge: relayWide},
 	{Name: "ingest.operator_keys", Key: noKey, NoBackup: inManifest, NoPurge: relayWide},
 	{Name: "audit.signing_keys", Key: noKey, NoBackup: inManifest, NoPurge: relayWide},
+	{Name: "media.store_claims", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
 	{Name: "media.object_store", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},
 	{Name: "ingest.declaration_problems", Key: noKey, NoBackup: ofDatabase, NoPurge: "replaced by each declaration"},
 	{Name: "ingest.backup_state", Key: noKey, NoBackup: ofDatabase, NoPurge: relayWide},

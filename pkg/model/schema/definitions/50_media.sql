@@ -1,5 +1,59 @@
 -- The functions, views and triggers of media.
 
+-- Waiting objects
+-- ===============
+
+-- Returns when an object that loses its last reference now may be deleted. A wall clock that is behind
+-- does not shorten the delay. Unlike days, hours do not depend on the session's time zone.
+CREATE OR REPLACE FUNCTION media.deletion_time() RETURNS timestamptz LANGUAGE sql STABLE AS $$
+    SELECT greatest(now(), (SELECT confirmed_at FROM public.apiary_clock WHERE id = 1)) + interval '168 hours'
+$$;
+REVOKE ALL ON FUNCTION media.deletion_time FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION media.deletion_time TO apiary_media;
+
+-- Returns the community that an object's key names, or 0.
+CREATE OR REPLACE FUNCTION media.community_of(object_key text) RETURNS bigint LANGUAGE sql IMMUTABLE AS $$
+    SELECT coalesce(substring(object_key FROM '^blobs/([0-9]{1,18})/')::bigint, 0)
+$$;
+REVOKE ALL ON FUNCTION media.community_of FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION media.community_of TO apiary_media;
+
+-- Keeps media.waiting_usage. It locks the community's total before the uploader's.
+CREATE OR REPLACE FUNCTION media.waiting_changed() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+    community bigint := coalesce(NEW.community_id, OLD.community_id);
+    change bigint := coalesce(NEW.quota_bytes, -OLD.quota_bytes);
+    charged bytea;
+BEGIN
+    IF change = 0 THEN
+        RETURN NULL;
+    END IF;
+    FOREACH charged IN ARRAY array_remove(ARRAY[''::bytea, coalesce(NEW.pubkey, OLD.pubkey)], NULL) LOOP
+        INSERT INTO media.waiting_usage AS w VALUES (community, charged, change)
+        ON CONFLICT (community_id, pubkey) DO UPDATE SET bytes = w.bytes + change;
+        DELETE FROM media.waiting_usage WHERE community_id = community AND pubkey = charged AND bytes = 0;
+    END LOOP;
+    RETURN NULL;
+END
+$$;
+REVOKE ALL ON FUNCTION media.waiting_changed FROM PUBLIC;
+
+CREATE OR REPLACE TRIGGER changed AFTER INSERT OR DELETE ON media.waiting_objects FOR EACH ROW
+EXECUTE FUNCTION media.waiting_changed();
+
+-- Cancels the change of a row.
+CREATE OR REPLACE FUNCTION media.skip_row() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN NULL;
+END
+$$;
+REVOKE ALL ON FUNCTION media.skip_row FROM PUBLIC;
+
+-- Only the collector of 0.7.0 sets collecting. It must get no rows, because it does not check who else uses
+-- the store.
+CREATE OR REPLACE TRIGGER stop_old_collector BEFORE UPDATE OF collecting ON media.garbage FOR EACH ROW
+EXECUTE FUNCTION media.skip_row();
+
 -- Files
 -- =====
 
@@ -94,8 +148,11 @@ BEGIN
     IF TG_OP <> 'INSERT' THEN
         UPDATE media.communities SET blobs = blobs - 1, bytes = bytes - OLD.quota_bytes
         WHERE id = OLD.community_id;
-        -- The delay lets a download that has just read the row open the object.
-        INSERT INTO media.garbage VALUES (OLD.object_key, now() + interval '1 minute');
+        -- Concurrent uploads of a new file replace each other's objects, so that is charged to an uploader too.
+        INSERT INTO media.waiting_objects VALUES (OLD.object_key, OLD.community_id,
+            (SELECT pubkey FROM media.uploads WHERE community_id = OLD.community_id AND sha256 = OLD.sha256 LIMIT 1),
+            OLD.quota_bytes, media.deletion_time())
+        ON CONFLICT DO NOTHING;
     END IF;
     IF TG_OP <> 'DELETE' THEN
         UPDATE media.communities SET blobs = blobs + 1, bytes = bytes + NEW.quota_bytes
@@ -121,9 +178,14 @@ BEGIN
         DELETE FROM media.key_usage WHERE community_id = OLD.community_id AND pubkey = OLD.pubkey AND blobs = 1;
         UPDATE media.key_usage SET blobs = blobs - 1, bytes = bytes - OLD.quota_bytes
         WHERE community_id = OLD.community_id AND pubkey = OLD.pubkey;
-        DELETE FROM media.blobs WHERE community_id = OLD.community_id AND sha256 = OLD.sha256
-            AND NOT EXISTS (SELECT FROM media.uploads u
-                WHERE u.community_id = OLD.community_id AND u.sha256 = OLD.sha256);
+        -- The object is queued here, because media.blob_changed no longer finds its uploader.
+        WITH deleted AS (
+            DELETE FROM media.blobs WHERE community_id = OLD.community_id AND sha256 = OLD.sha256
+                AND NOT EXISTS (SELECT FROM media.uploads u
+                    WHERE u.community_id = OLD.community_id AND u.sha256 = OLD.sha256)
+            RETURNING object_key, quota_bytes)
+        INSERT INTO media.waiting_objects
+        SELECT object_key, OLD.community_id, OLD.pubkey, quota_bytes, media.deletion_time() FROM deleted;
     END IF;
     RETURN NULL;
 END
@@ -210,8 +272,8 @@ BEGIN
         UPDATE media.communities SET bytes = bytes + NEW.size WHERE id = NEW.community_id;
     ELSE
         UPDATE media.communities SET bytes = bytes - OLD.size WHERE id = OLD.community_id;
-        -- The delay lets a fetch that has read the row download the pack.
-        INSERT INTO media.garbage VALUES (OLD.object_key, now() + interval '1 hour');
+        INSERT INTO media.waiting_objects
+        VALUES (OLD.object_key, OLD.community_id, NULL, OLD.size, media.deletion_time());
     END IF;
     RETURN NULL;
 END

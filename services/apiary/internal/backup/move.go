@@ -356,7 +356,8 @@ func (m *Move) archiveSource(ctx context.Context, tx pgx.Tx) error {
 	return tx.SendBatch(ctx, b).Close()
 }
 
-// discard deletes what an unfinished move has committed.
+// discard deletes what an unfinished move has committed. Its objects wait like any others, because this
+// database may be a copy of one in which the move has finished.
 func (r *Relay) discard(ctx context.Context, c Community) error {
 	for {
 		tag, err := r.DB.Exec(ctx, sqlDeleteSomeEvents, c.ID)
@@ -367,14 +368,18 @@ func (r *Relay) discard(ctx context.Context, c Community) error {
 			break
 		}
 	}
+	// The arrival goes first, because a move that resumed it would refer to the queued objects.
+	if _, err := r.DB.Exec(ctx, `DELETE FROM commitlog.arrivals WHERE community_id = $1`, c.ID); err != nil {
+		return err
+	}
 	for key, err := range r.Objects.List(ctx, path.Clean(c.objectPrefix())) {
 		if err == nil {
-			err = r.Objects.Delete(ctx, key)
+			err = r.QueueOrphan(ctx, key)
 		}
 		if err != nil {
-			return err
+			r.Warnf(`queue the copied files for deletion: %v; run "apiary objects --delete-orphans" on the target`, err)
+			break
 		}
 	}
-	_, err := r.DB.Exec(ctx, `DELETE FROM commitlog.arrivals WHERE community_id = $1`, c.ID)
-	return err
+	return nil
 }

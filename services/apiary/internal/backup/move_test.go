@@ -161,6 +161,7 @@ func TestMove_NeverLeavesTwoWritableCopies(t *testing.T) {
 				require.ErrorContains(t, err, "has taken over")
 			} else {
 				require.NoError(t, err)
+				target.deleteAllWaiting()
 				target.requireEmpty()
 				require.Eventually(t, source.writable, time.Minute, 10*time.Millisecond)
 				interrupt(t, source, target, stage)

@@ -31,7 +31,8 @@ SELECT coalesce(o.object_key, s.key), s.key IS NULL,
     coalesce((SELECT host FROM ingest.community_hosts WHERE community_id = o.community_id AND is_primary LIMIT 1), '')
 FROM (` + sqlAllObjects + `) o FULL JOIN stored_objects s ON s.key = o.object_key
 WHERE s.key IS NULL OR o.object_key IS NULL
-    AND NOT EXISTS (SELECT FROM media.garbage
+    AND NOT EXISTS (
+        SELECT FROM (SELECT object_key FROM media.garbage UNION ALL SELECT object_key FROM media.waiting_objects) AS q
         WHERE object_key IN (s.key, regexp_replace(s.key, '\.` + blossom.ThumbnailExt + `$', '')))
     AND NOT EXISTS (SELECT FROM commitlog.arrivals
         WHERE NOT arrived AND starts_with(s.key, 'blobs/' || community_id || '/'))

@@ -63,6 +63,8 @@ SELECT array_agg(proname::text ORDER BY proname) FROM pg_proc
 WHERE pronamespace = 'public'::regnamespace AND substring(proname FROM '^convert_(\d{5})$')::bigint > $1
     AND pg_has_role(proowner, (SELECT relowner FROM pg_class WHERE oid = 'ingest.events'::regclass), 'MEMBER')`
 
+	sqlReserveObject = `INSERT INTO media.garbage (object_key, due_at, history) VALUES ($1, now(), commitlog.history())`
+
 	sqlAnalyze = `ANALYZE ingest.events, ingest.event_tags`
 
 	// The original may have assigned the next numbers already, so none of its positions may apply.
@@ -332,7 +334,7 @@ func (s *restore) load(ctx context.Context, e entry) error {
 	case e.dir == objectsDir && fs.ValidPath(e.name):
 		// If this process crashes, the collector resumes and deletes the object.
 		key := c.objectPrefix() + e.name
-		if _, err := s.DB.Exec(ctx, `INSERT INTO media.garbage VALUES ($1, now())`, key); err != nil {
+		if _, err := s.DB.Exec(ctx, sqlReserveObject, key); err != nil {
 			return err
 		}
 		if err := s.Objects.Put(ctx, key, s.archive.tar, e.size); err != nil {
@@ -426,9 +428,13 @@ func (s *restore) activate(ctx context.Context, action string) error {
 }
 
 // removeObjects deletes what a failed restore wrote. The media service collects anything it misses.
+// No copy of the database can refer to these objects, because their communities' IDs are new.
 func (s *restore) removeObjects(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
+	if s.Collector().CheckShared(ctx) != nil {
+		return
+	}
 	for _, c := range s.targets {
 		for key, err := range s.Objects.List(ctx, path.Clean(c.objectPrefix())) {
 			if err != nil || s.Objects.Delete(ctx, key) != nil {

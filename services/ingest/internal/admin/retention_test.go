@@ -89,7 +89,8 @@ func (f retentionFixture) upload(name string) string {
 }
 
 func (f retentionFixture) deletedFiles() (names []string) {
-	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), `SELECT array_agg(object_key) FROM media.garbage`).Scan(&names))
+	const sql = `SELECT array_agg(object_key) FROM media.waiting_objects`
+	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), sql).Scan(&names))
 	return names
 }
 

@@ -2,12 +2,16 @@ package catalog
 
 import (
 	"context"
+	"time"
+
+	"github.com/dustin/go-humanize"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/quota"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/limit/headroom"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
@@ -56,22 +60,42 @@ func (c *Catalog) Usage(ctx context.Context, community tenant.ID) (blossom.Usage
 	return usage, err
 }
 
-type totalsRow struct {
-	Bytes   int64
+// Totals describes the storage of all communities.
+type Totals struct {
+	// Bytes counts against quotas, and WaitingBytes did so until it was deleted.
+	Bytes, WaitingBytes int64
+	// Garbage is the number of objects that are uncommitted, or due for deletion.
 	Garbage int64
 }
 
-var sqlTotals = stmt.Query0[totalsRow](`
-SELECT coalesce(sum(bytes), 0) AS bytes, (SELECT count(*) FROM media.garbage) AS garbage FROM media.communities`,
-	stmt.Scans("communities", "garbage"))
+var sqlTotals = stmt.Query1[time.Duration, Totals](`
+SELECT coalesce(sum(bytes), 0) AS bytes,
+    (SELECT coalesce(sum(bytes) FILTER (WHERE pubkey = ''), 0) FROM media.waiting_usage) AS waiting_bytes,
+    (SELECT count(*) FROM media.garbage) + (SELECT count(*) FROM media.waiting_objects
+        WHERE due_at <= (SELECT public.confirmed_now() + $1::interval)) AS garbage
+FROM media.communities`, stmt.Scans("communities", "garbage", "waiting_usage"), stmt.Uses("waiting_objects_due"),
+	stmt.CrossesCommunities("waiting_objects"))
 
-// Totals returns the quota bytes of all communities and the number of objects awaiting deletion.
-func (c *Catalog) Totals(ctx context.Context) (bytes, garbage int64, err error) {
-	var row totalsRow
-	err = sqlTotals().Scan(ctx, c.DB, &row)
-	bytes = row.Bytes
-	garbage = row.Garbage
-	return bytes, garbage, err
+// Totals returns the current totals.
+func (c *Catalog) Totals(ctx context.Context) (Totals, error) {
+	return sqlTotals(collectLease).One(ctx, c.DB)
+}
+
+var sqlWaitingBytes = stmt.Query1[tenant.ID, int64](`
+SELECT coalesce((SELECT bytes FROM media.waiting_usage WHERE community_id = $1 AND pubkey = ''), 0)`)
+
+// checkWaiting fails if the community's waiting objects fill a second quota of limit bytes.
+func checkWaiting(ctx context.Context, db stmt.DB, community tenant.ID, limit int64) error {
+	waiting, err := sqlWaitingBytes(community).One(ctx, db)
+	if err == nil && limit > 0 && waiting >= limit {
+		return tooMuchWaiting("the community's", waiting)
+	}
+	return err
+}
+
+func tooMuchWaiting(whose string, waiting int64) error {
+	return fault.New(fault.RateLimited, whose+" deleted files still take "+humanize.IBytes(uint64(waiting))+
+		" of storage, because they are kept for seven days; wait, or ask the relay's operator to delete them")
 }
 
 // moderated is true if moderator $3 may act on blob $2. The blob's messages may be gone since they blocked it.

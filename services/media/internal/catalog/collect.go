@@ -11,6 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore/collector"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
@@ -20,13 +22,32 @@ const batchSize = 100
 // collectLease is how long a batch waits for a retry after its collector fails or crashes.
 const collectLease = 5 * time.Minute
 
-// A backup still needs the objects that were deleted after its snapshot.
-var sqlLeaseGarbage = stmt.Query2[time.Duration, int, string](`
-UPDATE media.garbage SET collecting = true, due_at = public.confirmed_now() + $1::interval
-WHERE NOT (SELECT ingest.backup_running()) AND object_key = ANY (ARRAY(
-    SELECT object_key FROM media.garbage WHERE due_at <= (SELECT public.confirmed_now())
+// sqlExpireReservations queues the objects of failed uploads, which do not wait. An upload that began in
+// another history may have committed there. A restore's reservations last for as long as it runs.
+var sqlExpireReservations = stmt.Exec1[int](`
+WITH expired AS (
+    DELETE FROM media.garbage WHERE NOT (SELECT ingest.backup_running()) AND object_key = ANY (ARRAY(
+        SELECT object_key FROM media.garbage WHERE due_at <= (SELECT public.confirmed_now())
+        ORDER BY due_at LIMIT $1 FOR UPDATE SKIP LOCKED))
+    RETURNING object_key, due_at, history)
+INSERT INTO media.waiting_objects
+SELECT object_key, media.community_of(object_key), NULL, 0,
+    CASE WHEN history = `+postgres.Epoch+` THEN due_at ELSE media.deletion_time() END
+FROM expired ON CONFLICT DO NOTHING`, stmt.Uses("garbage_due"))
+
+var sqlLeaseWaiting = stmt.Query2[time.Duration, int, string](`
+UPDATE media.waiting_objects SET due_at = public.confirmed_now() + $1::interval
+WHERE object_key = ANY (ARRAY(
+    SELECT object_key FROM media.waiting_objects WHERE due_at <= (SELECT public.confirmed_now())
     ORDER BY due_at LIMIT $2 FOR UPDATE SKIP LOCKED))
-RETURNING object_key`, stmt.Uses("garbage_due"))
+RETURNING object_key`, stmt.Uses("waiting_objects_due"),
+	stmt.CrossesCommunities("waiting_objects"))
+
+// sqlResetWaiting starts the whole delay again for a deadline that is more than $1 too late.
+var sqlResetWaiting = stmt.Exec1[time.Duration](`
+UPDATE media.waiting_objects SET due_at = (SELECT media.deletion_time())
+WHERE due_at > (SELECT media.deletion_time() + $1::interval)`, stmt.Uses("waiting_objects_due"),
+	stmt.CrossesCommunities("waiting_objects"))
 
 // Resets returns the stored times that would stop media's periodic work after a clock that was ahead has been
 // corrected.
@@ -34,9 +55,11 @@ func Resets() []clock.Reset { return resets }
 
 var resets = []clock.Reset{
 	clock.Limit("media.garbage", "due_at", reservationTTL),
+	clock.Statement(func(time.Time) stmt.Command { return sqlResetWaiting(clock.Margin) }),
 	clock.Limit("media.blocked", "blocked_at", 0),
 	clock.Limit("media.repositories", "orphaned_at", 0),
-	clock.Due("media.repositories", "repack_at", 24*time.Hour), // longer than the backoff of a failing repack
+	clock.Limit("media.repositories", "rewritten_at", 0),
+	clock.Due("media.repositories", "repack_at", rewriteInterval), // longer than the backoff of a failing repack
 }
 
 type purgeUserArgs struct {
@@ -68,32 +91,43 @@ var sqlDeleteCommunity = stmt.Exec2[tenant.ID, bool](`
 DELETE FROM media.communities WHERE id = $1 AND blobs = 0
     AND ($2 OR NOT EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND deleting_at IS NULL))`)
 
-var sqlDeleteGarbage = stmt.Exec1[[]string](`DELETE FROM media.garbage WHERE object_key = ANY ($1)`)
+// Collector returns the collector of the catalog's objects.
+func (c *Catalog) Collector() collector.Collector {
+	return collector.Collector{DB: c.DB, Store: c.Objects}
+}
 
-// Collect deletes one batch of unreferenced objects and returns how many it deleted. Call it until
-// it returns zero.
+// Collect deletes one batch of the objects that are due, and returns how many it deleted. Call it
+// until it returns zero. It is no error that deletion is paused.
 func (c *Catalog) Collect(ctx context.Context) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, collectLease)
 	defer cancel()
+	deleted, err := c.collect(ctx)
+	if collector.IsRefusal(err) {
+		return 0, nil
+	}
+	return deleted, err
+}
+
+func (c *Catalog) collect(ctx context.Context) (int, error) {
+	// Delete checks too, but a lease would postpone the objects that it refuses.
+	if err := c.Collector().Check(ctx); err != nil {
+		return 0, err
+	}
 	var keys []string
 	err := c.inTx(ctx, func(tx pgx.Tx) (err error) {
-		keys, err = sqlLeaseGarbage(collectLease, batchSize).All(ctx, tx)
+		if _, err := sqlExpireReservations(batchSize).Exec(ctx, tx); err != nil {
+			return err
+		}
+		keys, err = sqlLeaseWaiting(collectLease, batchSize).All(ctx, tx)
 		return err
 	})
 	if err != nil {
 		return 0, fmt.Errorf("lease garbage: %w", err)
 	}
-	var deleted []string
-	var lastErr error
-	for _, key := range keys {
-		if err := errors.Join(c.Objects.Delete(ctx, key), c.Objects.Delete(ctx, ThumbnailKey(key))); err != nil {
-			lastErr = err // one undeletable object must not block the others
-			continue
-		}
-		deleted = append(deleted, key)
+	if len(keys) == 0 {
+		return 0, nil
 	}
-	_, err = sqlDeleteGarbage(deleted).Exec(ctx, c.DB)
-	return len(deleted), errors.Join(lastErr, err)
+	return c.Collector().Delete(ctx, keys)
 }
 
 // Purge implements commitlog.Consumer.Purge. It queues the objects for Collect. A user's purge

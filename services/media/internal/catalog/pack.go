@@ -48,10 +48,15 @@ type finishRepackArgs struct {
 	Community tenant.ID
 	Name      string
 	Refs      gitrepo.Refs
+	Whole     bool
+	Interval  time.Duration
 }
 
+// A repack that keeps some packs schedules the rewrite that drops their unreachable objects.
 var sqlFinishRepack = stmt.Exec[finishRepackArgs](`
-	UPDATE media.repositories SET repack_at = NULL, repack_attempts = 0` + whereRepository + ` AND refs = @refs`)
+UPDATE media.repositories SET repack_attempts = 0, rewritten_at = CASE WHEN @whole THEN now() ELSE rewritten_at END,
+    repack_at = CASE WHEN NOT @whole THEN coalesce(rewritten_at + @interval::interval, now()) END` +
+	whereRepository + ` AND refs = @refs`)
 
 // Pack describes an immutable object that holds a Git pack followed by its index.
 type Pack struct {
@@ -143,23 +148,44 @@ func (c *Catalog) Snapshot(ctx context.Context, id RepositoryID) (s Snapshot, er
 	return s, notFound(err)
 }
 
-// CommitRepack replaces all of a repository's packs with packs that hold everything reachable from
-// refs. It returns ErrStale if those are not the current refs.
-func (c *Catalog) CommitRepack(ctx context.Context, id RepositoryID, refs gitrepo.Refs, packs []Pack) error {
+var sqlMayRewrite = stmt.Query3[tenant.ID, string, time.Duration, bool](`
+SELECT coalesce(rewritten_at + $3::interval <= now(), true) FROM media.repositories
+WHERE community_id = $1 AND name = $2`)
+
+// MayRewrite reports whether a repack may replace all of a repository's packs.
+func (c *Catalog) MayRewrite(ctx context.Context, id RepositoryID) (bool, error) {
+	may, err := sqlMayRewrite(id.Community, id.Name, rewriteInterval).One(ctx, c.DB)
+	return may, notFound(err)
+}
+
+// CommitRepack replaces a repository's packs, except for those whose keys are in kept. Together with
+// packs, those must hold everything reachable from refs. It returns ErrStale if refs are not current.
+func (c *Catalog) CommitRepack(
+	ctx context.Context, id RepositoryID, refs gitrepo.Refs, kept []string, packs []Pack,
+) error {
 	return c.locked(ctx, id.Community, func(tx pgx.Tx) error {
-		if err := dropPacks(ctx, tx, id, refs); err != nil {
+		if err := dropPacks(ctx, tx, id, refs, kept...); err != nil {
 			return err
+		}
+		switch left, err := sqlSnapshot(id).One(ctx, tx); {
+		case err != nil:
+			return err
+		case len(left.Packs) != len(kept):
+			return fault.New(fault.Conflict, "another repack has replaced the packs")
 		}
 		return addPacks(ctx, tx, id.Community, id.Name, packs)
 	})
 }
 
-var sqlDropPacks = stmt.Exec2[tenant.ID, string](`
-DELETE FROM media.packs WHERE community_id = $1 AND repository = $2`, stmt.Uses("packs_pkey"))
+var sqlDropPacks = stmt.Exec3[tenant.ID, string, []string](`
+DELETE FROM media.packs WHERE community_id = $1 AND repository = $2 AND array_position($3::text[], object_key) IS NULL`,
+	stmt.Uses("packs_pkey"))
 
-// dropPacks deletes all of a repository's packs, or returns ErrStale if refs are not current.
-func dropPacks(ctx context.Context, tx pgx.Tx, id RepositoryID, refs gitrepo.Refs) error {
-	args := finishRepackArgs{Community: id.Community, Name: id.Name, Refs: refs}
+// dropPacks deletes a repository's packs except for kept, or returns ErrStale if refs are not current.
+func dropPacks(ctx context.Context, tx pgx.Tx, id RepositoryID, refs gitrepo.Refs, kept ...string) error {
+	args := finishRepackArgs{
+		Community: id.Community, Name: id.Name, Refs: refs, Whole: len(kept) == 0, Interval: rewriteInterval,
+	}
 	tag, err := sqlFinishRepack(args).Exec(ctx, tx)
 	if err != nil {
 		return err
@@ -167,6 +193,6 @@ func dropPacks(ctx context.Context, tx pgx.Tx, id RepositoryID, refs gitrepo.Ref
 	if tag.RowsAffected() == 0 {
 		return ErrStale
 	}
-	_, err = sqlDropPacks(id.Community, id.Name).Exec(ctx, tx)
+	_, err = sqlDropPacks(id.Community, id.Name, kept).Exec(ctx, tx)
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/jackc/pgx/v5"
@@ -33,6 +34,9 @@ const (
 	repackThreshold = 32
 	// maxPacks stops pushes if repacking cannot keep up.
 	maxPacks = 1000
+	// rewriteInterval is the least time between two repacks of a whole repository. Each leaves a full
+	// copy in the store for that long.
+	rewriteInterval = 7 * 24 * time.Hour
 )
 
 // Every statement uses primary keys only.
@@ -78,13 +82,14 @@ type updateRefsArgs struct {
 	MaxPendingNotices int
 }
 
-// The delay lets one repack cover a series of pushes.
+// The delay lets one repack cover a series of pushes. After an attempt, repack_at is a lease or a backoff.
 var sqlUpdateRefs = stmt.Exec[updateRefsArgs](`
 UPDATE media.repositories SET refs = @refs, pusher = @source, state_key = NULL,
     head = CASE WHEN @refs::jsonb ? default_branch THEN default_branch ELSE @head END,
     pending_notices = pending_notices ||
         CASE WHEN jsonb_array_length(pending_notices) < @max_pending_notices THEN @notices::jsonb ELSE '[]' END,
-    repack_at = coalesce(repack_at, CASE WHEN @repack THEN now() + interval '1 minute' END)` + whereRepository)
+    repack_at = least(repack_at, CASE WHEN @repack AND repack_attempts = 0 THEN now() + interval '1 minute' END)` +
+	whereRepository)
 
 // Snapshot is the state of a repository at one instant. Packs hold every object reachable from
 // Refs.
@@ -294,7 +299,7 @@ func (c *Catalog) checkRepositorySize(ctx context.Context, tx pgx.Tx, community 
 		return fault.Wrap(fault.Restricted,
 			"the push exceeds the community's storage quota of "+humanize.IBytes(uint64(communityQuota)), ErrTooLarge)
 	}
-	return nil
+	return checkWaiting(ctx, tx, community, communityQuota)
 }
 
 func (r *Repository) auditRecords(updates []gitrepo.Update) (records []*busv1.AuditRecord) {

@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
@@ -37,29 +38,33 @@ const (
 
 type checkBlobRow struct {
 	Blocked        bool
-	KeyBytes       *int64
-	CommunityBytes *int64
+	Uploaded       bool
+	KeyBytes       int64
+	KeyWaiting     int64
+	CommunityBytes int64
 }
 
-// The first usage is that of the user's person, with all of their agents. Each is NULL if the user has
+// The key's usage is that of the user's person, with all of their agents. No quota applies if the user has
 // already uploaded the blob. Other users' uploads do not matter, or a preflight request would reveal
 // whether a hidden file exists.
 var sqlCheckBlob = stmt.Query3[tenant.ID, nostr.PubKey, []byte, checkBlobRow](`
 WITH person (pubkey) AS (SELECT coalesce(`+access.OwnerOf("$1", "$2")+`, $2))
 SELECT EXISTS (SELECT FROM media.blocked WHERE community_id = $1 AND sha256 = $3) AS blocked,
-    (SELECT coalesce((
-        SELECT sum((SELECT bytes FROM media.key_usage WHERE community_id = $1 AND pubkey = q.pubkey))::bigint FROM (
-            SELECT pubkey FROM person UNION
-            SELECT pubkey FROM ingest.agents
-            WHERE owner = (SELECT pubkey FROM person) AND community_id = $1 AND NOT provisional) AS q), 0)
-        WHERE NOT EXISTS (SELECT FROM media.uploads`+whereUpload+`)) AS key_bytes,
-    (SELECT coalesce((SELECT bytes FROM media.communities WHERE id = $1), 0)
-        WHERE NOT EXISTS (SELECT FROM media.uploads`+whereUpload+`)) AS community_bytes`,
+    EXISTS (SELECT FROM media.uploads`+whereUpload+`) AS uploaded,
+    coalesce(sum((SELECT bytes FROM media.key_usage WHERE community_id = $1 AND pubkey = q.pubkey)), 0) AS key_bytes,
+    coalesce(sum((SELECT bytes FROM media.waiting_usage WHERE community_id = $1 AND pubkey = q.pubkey)), 0)
+        AS key_waiting,
+    coalesce((SELECT bytes FROM media.communities WHERE id = $1), 0) AS community_bytes
+FROM (
+    SELECT pubkey FROM person UNION
+    SELECT pubkey FROM ingest.agents
+    WHERE owner = (SELECT pubkey FROM person) AND community_id = $1 AND NOT provisional) AS q`,
 	stmt.Uses("agents_owner"))
 
 // Every statement uses primary keys only.
 
-var sqlReserve = stmt.Exec2[string, time.Duration](`INSERT INTO media.garbage VALUES ($1, now() + $2::interval)`)
+var sqlReserve = stmt.Exec2[string, time.Duration](`INSERT INTO media.garbage (object_key, due_at, history)
+VALUES ($1, now() + $2::interval, ` + postgres.Epoch + `)`)
 
 type commitBlobArgs struct {
 	Community  tenant.ID
@@ -118,22 +123,26 @@ func (c *Catalog) checkBlob(ctx context.Context, db stmt.DB, u User, hash blosso
 	}
 	var row checkBlobRow
 	err = sqlCheckBlob(u.Community, u.PubKey, hash[:]).Scan(ctx, db, &row)
-	exceeds := func(used *int64, quota int64) bool {
-		return used != nil && quota > 0 && *used+max(size, minQuotaBytes) > quota
+	exceeds := func(used, quota int64) bool {
+		return quota > 0 && used+max(size, minQuotaBytes) > quota
 	}
 	switch {
 	case err != nil:
 		return err
 	case row.Blocked:
 		return fault.New(fault.Blocked, "a moderator has blocked this file")
+	case row.Uploaded:
+		return nil
 	case exceeds(row.KeyBytes, c.KeyQuota):
 		return fault.New(fault.RateLimited, fmt.Sprintf("the file exceeds your storage quota: %s of %s is in use",
-			humanize.IBytes(uint64(*row.KeyBytes)), humanize.IBytes(uint64(c.KeyQuota))))
+			humanize.IBytes(uint64(row.KeyBytes)), humanize.IBytes(uint64(c.KeyQuota))))
 	case exceeds(row.CommunityBytes, communityQuota):
 		return fault.New(fault.RateLimited,
 			"the file exceeds the community's storage quota of "+humanize.IBytes(uint64(communityQuota)))
+	case c.KeyQuota > 0 && row.KeyWaiting >= c.KeyQuota:
+		return tooMuchWaiting("your", row.KeyWaiting)
 	}
-	return nil
+	return checkWaiting(ctx, db, u.Community, communityQuota)
 }
 
 // FindIntact is like Find, but also returns ErrNotFound if the object store has lost the blob.

@@ -127,7 +127,7 @@ func (f *fixture) requireMirrored() {
 // quota, and returns their keys.
 func (f *fixture) collect() (stored []string) {
 	f.Helper()
-	f.exec(`UPDATE media.garbage SET due_at = now()`)
+	f.exec(`UPDATE media.garbage SET due_at = now(); UPDATE media.waiting_objects SET due_at = now()`)
 	_, err := f.catalog.Collect(f.Context())
 	require.NoError(f, err)
 	for key, err := range f.store.List(f.Context(), "blobs/1") {
@@ -145,10 +145,17 @@ func (f *fixture) collect() (stored []string) {
 	return stored
 }
 
-// repack runs a scheduled repack without waiting for its delay.
+// repack runs a scheduled repack as if a week had passed.
 func (f *fixture) repack(r replica) {
 	f.Helper()
-	f.exec(`UPDATE media.repositories SET repack_at = now() WHERE repack_at IS NOT NULL`)
+	f.maintainAfter(r, "168 hours")
+}
+
+// maintainAfter runs the repacks that are due after an interval.
+func (f *fixture) maintainAfter(r replica, interval string) {
+	f.Helper()
+	f.exec(`UPDATE media.repositories
+		SET repack_at = repack_at - $1::text::interval, rewritten_at = rewritten_at - $1::text::interval`, interval)
 	for more := true; more; {
 		var err error
 		more, err = r.Maintain(f.Context())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/pkg/testkit/gittest"
+	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
 
 func TestPush_ShrinksRepositoryOverLimit(t *testing.T) {
@@ -33,6 +34,77 @@ func TestPush_ShrinksRepositoryOverLimit(t *testing.T) {
 	require.Len(t, f.collect(), 1)
 	f.local.Git("branch", "revived", revived.Git("rev-parse", "main~8"))
 	f.requireMirrored()
+
+	f.local.Commit("main", "", 1)
+	f.local.Fails("until the weekly repack", "push", r.url, "+main")
+	f.repack(r)
+	f.local.Git("push", r.url, "+main")
+}
+
+func TestRepack_RewritesOnceAWeek(t *testing.T) {
+	f := newFixture(t, objstore.Config{})
+	r := f.start()
+	f.local.Commit("main", "", 100)
+	leaked := f.local.Commit("leak", "main", 1)
+	f.local.Git("push", r.url, "main", "leak", "main:merged")
+	pushed := f.collect()
+	f.local.Git("push", r.url, ":merged")
+	f.maintainAfter(r, "1 minute")
+	whole := f.collect()
+	require.NotEqual(t, pushed, whole)
+
+	f.local.Git("branch", "-D", "leak")
+	f.local.Git("push", r.url, ":leak")
+	f.maintainAfter(r, "1 minute")
+	require.Equal(t, whole, f.collect())
+
+	// The scheduled rewrite must not postpone a merge.
+	for range 31 {
+		f.local.Commit("main", "main", 1)
+		f.local.Git("push", r.url, "main")
+	}
+	before, err := f.catalog.Totals(t.Context())
+	require.NoError(t, err)
+	f.maintainAfter(r, "1 minute")
+	after, err := f.catalog.Totals(t.Context())
+	require.NoError(t, err)
+	require.Less(t, after.Bytes, before.Bytes, "the merged pack must not repeat the large one")
+	f.maintainAfter(r, "167 hours")
+	require.Len(t, f.collect(), 2)
+	require.Subset(t, f.collect(), whole)
+	f.requireMirrored()
+
+	f.maintainAfter(r, "1 hour")
+	require.Len(t, f.collect(), 1)
+	gittest.Init(t).Fails("not our ref", "fetch", r.url, leaked)
+	f.requireMirrored()
+}
+
+func TestRepack_FailsIfAKeptPackIsReplaced(t *testing.T) {
+	f := newFixture(t, objstore.Config{})
+	f.local.Commit("main", "", 1)
+	f.local.Git("push", f.start().url, "main")
+	id := catalog.RepositoryID{Community: 1, Name: "site"}
+	snapshot, err := f.catalog.Snapshot(t.Context(), id)
+	require.NoError(t, err)
+	err = f.catalog.CommitRepack(t.Context(), id, snapshot.Refs, []string{"replaced"}, nil)
+	require.ErrorContains(t, err, "another repack")
+	require.NoError(t, f.catalog.CommitRepack(t.Context(), id, snapshot.Refs, f.collect(), nil))
+	f.requireMirrored()
+}
+
+func TestPush_IsRefusedWhileAQuotaIsWaiting(t *testing.T) {
+	f := newFixture(t, objstore.Config{})
+	f.catalog.CommunityQuota = 1 << 20
+	r := f.start()
+	f.local.Commit("main", "", 1)
+	f.local.Git("push", r.url, "main", "main:topic")
+	f.exec(`INSERT INTO media.waiting_objects VALUES ('blobs/1/old', 1, NULL, 1 << 20, media.deletion_time())`)
+	f.local.Commit("main", "main", 1)
+	f.local.Fails("the community's deleted files", "push", r.url, "main")
+	f.local.Git("push", r.url, ":topic")
+	f.collect()
+	f.local.Git("push", r.url, "main")
 }
 
 func TestRepack_BacksOff(t *testing.T) {

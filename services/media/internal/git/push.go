@@ -120,6 +120,13 @@ func (s *Server) apply(ctx context.Context, repo *catalog.Repository, p *pushReq
 		return err
 	}
 	// The push may fit without the objects that it makes unreachable.
+	switch may, readErr := s.Catalog.MayRewrite(ctx, catalog.RepositoryID{Community: repo.Community, Name: repo.Name}); {
+	case readErr != nil:
+		return readErr
+	case !may:
+		return fault.New(fault.Restricted, fault.Message(err)+
+			"; deleted commits count until the weekly repack, which the relay's operator can start early")
+	}
 	if packErr := dir.Pack(ctx, refs, nil); packErr != nil {
 		return errors.Join(err, packErr)
 	}

@@ -9,6 +9,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -93,8 +95,9 @@ func (d *Dir) CountCommits(ctx context.Context, ancestor, id string) (int, error
 	return strconv.Atoi(string(bytes.TrimSpace(out)))
 }
 
-// Pack creates a pack of the objects, if any, that are reachable from refs but not from except.
-func (d *Dir) Pack(ctx context.Context, refs, except gitrepo.Refs) error {
+// Pack creates a pack of the objects, if any, that are reachable from refs but not from except. It
+// omits the objects in the packs whose keys are in kept.
+func (d *Dir) Pack(ctx context.Context, refs, except gitrepo.Refs, kept ...string) error {
 	var revisions bytes.Buffer
 	for _, id := range refs {
 		fmt.Fprintln(&revisions, id)
@@ -102,8 +105,14 @@ func (d *Dir) Pack(ctx context.Context, refs, except gitrepo.Refs) error {
 	for _, id := range except {
 		fmt.Fprintln(&revisions, "^"+id)
 	}
+	args := []string{"pack-objects", "--revs", "--non-empty", "--delta-base-offset", "--quiet"}
+	for _, e := range d.pinned {
+		if slices.Contains(kept, e.pack.Key) {
+			args = append(args, "--keep-pack="+cachedPrefix+filepath.Base(e.path)+".pack")
+		}
+	}
 	_, err := d.run(ctx, command{
-		args:  []string{"pack-objects", "--revs", "--non-empty", "--delta-base-offset", "--quiet", d.packPath("pack")},
+		args:  append(args, d.packPath("pack")),
 		input: revisions.Bytes(), maxFileSize: ScratchSize(d.size), tiers: d.cache.memory[1:],
 	})
 	return err

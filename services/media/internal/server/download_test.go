@@ -196,7 +196,9 @@ func TestPurge_CommunityLeavesNoRowsOrObjects(t *testing.T) {
 	require.NoError(t, f.catalog.Block(t.Context(), alice.id(), hashOf("0")))
 	f.purge(commitlog.Purge{Community: 2})
 	require.Empty(t, f.collect())
-	for _, table := range []string{"communities", "blobs", "uploads", "key_usage", "blocked", "garbage"} {
+	for _, table := range []string{
+		"communities", "blobs", "uploads", "key_usage", "blocked", "garbage", "waiting_objects", "waiting_usage",
+	} {
 		var rows int
 		require.NoError(t, f.db.QueryRow(t.Context(), "SELECT count(*) FROM media."+table).Scan(&rows))
 		require.Zero(t, rows, table)
@@ -224,7 +226,7 @@ func TestCollect_DoesNotRaceWithUploads(t *testing.T) {
 	deleted, err := alice.catalog.Collect(t.Context())
 	require.NoError(t, err)
 	require.Zero(t, deleted, "the reservation must protect the object")
-	alice.exec(`UPDATE media.garbage SET collecting = true`)
+	require.Empty(t, alice.collect())
 	require.ErrorContains(t, alice.catalog.Commit(t.Context(), alice.id(), &b, 0), "expired")
 
 	alice.put("data").is(200)

@@ -137,9 +137,15 @@ func (f *fixture) exec(sql string, args ...any) {
 }
 
 // collect runs garbage collection as if all delays had passed, and returns the remaining objects.
-func (f *fixture) collect() (keys []string) {
+func (f *fixture) collect() []string {
 	f.Helper()
-	f.exec(`UPDATE media.garbage SET due_at = now()`)
+	f.exec(`UPDATE media.garbage SET due_at = now(); UPDATE media.waiting_objects SET due_at = now()`)
+	return f.collectDue()
+}
+
+// collectDue deletes the objects that are due, and returns the others.
+func (f *fixture) collectDue() (keys []string) {
+	f.Helper()
 	for deleted := 1; deleted > 0; {
 		var err error
 		deleted, err = f.catalog.Collect(f.Context())

@@ -58,11 +58,12 @@ func startForOperator(t *testing.T) *relay {
 
 func hexKey(user string) string { return nostrtest.PubKey(user).String() }
 
-// try runs reindex or a community command, whose arguments are separated by spaces.
+// try runs reindex, objects or a community command, whose arguments are separated by spaces.
 func (t terminal) try(line string) (string, error) {
 	var grammar struct {
 		Community `embed:""`
 		Reindex   Reindex `cmd:""`
+		Objects   Objects `cmd:""`
 	}
 	parsed, err := kong.Must(&grammar).Parse(append(strings.Split(line, " "), t.flags...))
 	if err != nil {

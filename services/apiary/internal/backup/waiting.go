@@ -1,0 +1,147 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore/collector"
+)
+
+const (
+	sqlQueueOrphan = `
+INSERT INTO media.waiting_objects VALUES ($1, media.community_of($1), NULL, $2, media.deletion_time())
+ON CONFLICT DO NOTHING`
+
+	// A deleted community keeps its hostname here, unless that could mean another community.
+	sqlWaiting = `
+SELECT coalesce(
+    (SELECT min(host) FROM ingest.community_hosts WHERE community_id = w.community_id AND is_primary),
+    (SELECT hosts[1] FROM ingest.community_deletions d WHERE community_id = w.community_id
+        AND NOT EXISTS (SELECT FROM ingest.community_hosts WHERE host = d.hosts[1] AND community_id IS NOT NULL)
+        AND NOT EXISTS (SELECT FROM ingest.community_deletions
+            WHERE d.hosts[1] = ANY (hosts) AND requested_at > d.requested_at)),
+    community_id::text), count(*), sum(quota_bytes)::bigint
+FROM media.waiting_objects w GROUP BY community_id ORDER BY 3 DESC, 1`
+
+	sqlFindCommunity = `
+SELECT coalesce(
+    (SELECT community_id FROM ingest.community_hosts WHERE host = $1),
+    (SELECT community_id FROM ingest.community_deletions WHERE $1 = ANY (hosts) ORDER BY requested_at DESC LIMIT 1),
+    (SELECT community_id FROM media.waiting_objects WHERE community_id::text = $1 LIMIT 1))`
+
+	// Returns whether community $1 is under a hold, and its next batch of keys after $2.
+	sqlNextWaiting = `
+SELECT EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND legal_hold), ARRAY(
+    SELECT object_key FROM media.waiting_objects WHERE community_id = $1 AND object_key > $2 ORDER BY 1 LIMIT 100)`
+
+	sqlRequestRewrite = `
+UPDATE media.repositories SET rewritten_at = NULL, repack_at = now() WHERE community_id = $1 AND name = $2`
+)
+
+// Collector returns the collector of the relay's objects.
+func (r *Relay) Collector() collector.Collector {
+	return collector.Collector{DB: r.DB, Store: r.Objects}
+}
+
+// QueueOrphan starts the delay after which the media service deletes an object. Nothing may refer to it.
+func (r *Relay) QueueOrphan(ctx context.Context, key string) error {
+	object, err := r.Objects.Open(ctx, key)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer object.Close()
+	size, err := object.Seek(0, io.SeekEnd)
+	if err == nil {
+		_, err = r.DB.Exec(ctx, sqlQueueOrphan, key, size)
+	}
+	return err
+}
+
+// Share is what one community has waiting for deletion.
+type Share struct {
+	// Community is a hostname, or the ID of a community that has none.
+	Community string `json:"community"`
+	Objects   int64  `json:"objects"`
+	Bytes     int64  `json:"bytes"`
+}
+
+// Waiting returns the share of each community that has one, largest first.
+func (r *Relay) Waiting(ctx context.Context) ([]Share, error) {
+	rows, _ := r.DB.Query(ctx, sqlWaiting) // CollectRows reports the error
+	return pgx.CollectRows(rows, pgx.RowToStructByPos[Share])
+}
+
+// findCommunity resolves a hostname or the value of Share.Community.
+func (r *Relay) findCommunity(ctx context.Context, name string) (tenant.ID, error) {
+	if _, err := r.schema(ctx); err != nil {
+		return 0, err
+	}
+	var id *tenant.ID
+	if err := r.DB.QueryRow(ctx, sqlFindCommunity, name).Scan(&id); err != nil {
+		return 0, err
+	}
+	if id == nil {
+		return 0, fault.New(fault.NotFound, "no community has the host "+name)
+	}
+	return *id, nil
+}
+
+// DeleteWaiting deletes a community's waiting objects now, and returns their number. It stops at a legal
+// hold, and whenever the collector refuses. pause must wait for collector.WatchInterval. It is called
+// while another database may be using the store.
+func (r *Relay) DeleteWaiting(ctx context.Context, community string, pause func()) (total int, err error) {
+	id, err := r.findCommunity(ctx, community)
+	if err != nil {
+		return 0, err
+	}
+	// The media service may be stopped. Delete reports any other error.
+	watcher := collector.Watcher{Collector: r.Collector()}
+	for errors.Is(watcher.Step(ctx), collector.ErrWatching) {
+		pause()
+	}
+	for last := ""; ; {
+		var held bool
+		var keys []string
+		if err := r.DB.QueryRow(ctx, sqlNextWaiting, id, last).Scan(&held, &keys); err != nil {
+			return total, err
+		}
+		if held {
+			return total, fault.New(fault.Restricted, community+" is under a legal hold; turn off legal_hold first")
+		}
+		deleted, err := watcher.Delete(ctx, keys)
+		total += deleted
+		if err != nil || len(keys) == 0 {
+			return total, err
+		}
+		last = keys[len(keys)-1]
+	}
+}
+
+// RequestRewrite makes the media service repack a whole repository, even if it has done so this week.
+func (r *Relay) RequestRewrite(ctx context.Context, community, repository string) error {
+	id, err := r.findCommunity(ctx, community)
+	if err != nil {
+		return err
+	}
+	tag, err := r.DB.Exec(ctx, sqlRequestRewrite, id, repository)
+	if err == nil && tag.RowsAffected() == 0 {
+		return fault.New(fault.NotFound, community+" has no repository named "+repository)
+	}
+	return err
+}
+
+// TakeOwnership names this database as the one that deletes from the object store.
+func (r *Relay) TakeOwnership(ctx context.Context) error {
+	if _, err := r.schema(ctx); err != nil {
+		return err
+	}
+	return r.Collector().TakeOwnership(ctx)
+}
