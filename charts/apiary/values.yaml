@@ -320,9 +320,9 @@ backup:
     existingSecret: ""
   # -- PersistentVolumeClaim to write the archives to, instead of a bucket.
   existingClaim: ""
-  # -- Continue a backup or restore despite lost files or a broken audit log.
+  # -- Continue a restore despite lost files or a broken audit log.
   allowDamaged: false
-  # -- Number of archives to keep. 0 keeps all.
+  # -- Number of archives to keep. Damaged ones are counted separately. 0 keeps all.
   keep: 7
   # -- Existing service account with an IAM role for the buckets. With a media bucket, the default is media's.
   serviceAccountName: ""

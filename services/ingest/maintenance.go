@@ -67,7 +67,7 @@ func (s *Service) jobs() []lifecycle.Job {
 		)},
 		{Name: "declaration", Local: true, Interval: time.Minute, Step: lifecycle.Once(s.countConflicts)},
 		{Name: "age-metrics", Local: true, Interval: time.Minute, Step: lifecycle.Sequence(
-			sample(s.metrics.backupAge, s.store.BackupAge),
+			s.sampleBackup,
 			sample(s.metrics.sweepLag, s.retention.Lag),
 			sample(s.metrics.promptWait, s.agents.LongestWait),
 		)},
@@ -201,6 +201,15 @@ func (s *Service) countConflicts(ctx context.Context) error {
 		s.metrics.conflicts.Record(ctx, n)
 	}
 	return err
+}
+
+func (s *Service) sampleBackup(ctx context.Context) (more bool, err error) {
+	state, err := s.store.BackupState(ctx)
+	if err == nil {
+		s.metrics.backupAge.Record(ctx, state.Age.Seconds())
+		s.metrics.damaged.Record(ctx, state.DamagedObjects)
+	}
+	return false, err
 }
 
 func (s *Service) countHolds(ctx context.Context) (more bool, err error) {

@@ -76,7 +76,7 @@ VALUES (0, 0, now() - interval '30 days', ''), (0, 0, now() - interval '1 hour',
 func TestMaintenance_ReportsBackupAgeAndRetentionLag(t *testing.T) {
 	h := newHarness(t)
 	_, err := h.admin.Exec(t.Context(), `
-UPDATE ingest.backup_state SET snapshot_at = now() - interval '50 hours';
+UPDATE ingest.backup_state SET snapshot_at = now() - interval '50 hours', damaged_objects = 3;
 INSERT INTO ingest.communities (retention_started_at, retention_due_at)
 VALUES (now() - interval '7 hours', now() + interval '1 hour')`)
 	require.NoError(t, err)
@@ -87,12 +87,16 @@ VALUES (now() - interval '7 hours', now() + interval '1 hour')`)
 		var collected metricdata.ResourceMetrics
 		require.NoError(t, reader.Collect(t.Context(), &collected))
 		hours := map[string]int{}
+		var damaged int64
 		for _, m := range collected.ScopeMetrics[0].Metrics {
 			if gauge, ok := m.Data.(metricdata.Gauge[float64]); ok {
 				hours[m.Name] = int(gauge.DataPoints[0].Value / 3600)
 			}
+			if m.Name == "apiary_ingest_backup_damaged_objects" {
+				damaged = m.Data.(metricdata.Gauge[int64]).DataPoints[0].Value
+			}
 		}
-		return hours["apiary_ingest_backup_age"] == 50 && hours["apiary_ingest_retention_lag"] == 7
+		return hours["apiary_ingest_backup_age"] == 50 && hours["apiary_ingest_retention_lag"] == 7 && damaged == 3
 	}, waitTimeout, 10*time.Millisecond)
 }
 

@@ -85,6 +85,7 @@ type metrics struct {
 	modelTokens metric.Int64Counter
 	conflicts   metric.Int64Gauge
 	holds       metric.Int64Gauge
+	damaged     metric.Int64Gauge
 	backupAge   metric.Float64Gauge
 	sweepLag    metric.Float64Gauge
 	promptWait  metric.Float64Gauge
@@ -152,6 +153,9 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 	errs = append(errs, err)
 	x.conflicts, err = m.Int64Gauge("apiary_ingest_declaration_conflicts",
 		metric.WithDescription("Communities that the latest declaration could not make match."))
+	errs = append(errs, err)
+	x.damaged, err = m.Int64Gauge("apiary_ingest_backup_damaged_objects",
+		metric.WithDescription("Missing or corrupt objects that the latest backup found."))
 	errs = append(errs, err)
 	x.holds, err = m.Int64Gauge("apiary_ingest_legal_holds", metric.WithDescription("Communities under a legal hold."))
 	errs = append(errs, err)

@@ -214,6 +214,13 @@ groups:
         annotations:
           summary: "No recent backup of all communities has succeeded."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarybackupoverdue
+      - alert: ApiaryBackupDamaged
+        expr: max by (relay) (apiary_ingest_backup_damaged_objects{relay!=""}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The latest backup found missing or corrupt files or Git packs."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarybackupdamaged
       - alert: ApiaryRetentionFailing
         expr: max by (relay) (apiary_ingest_retention_lag_seconds{relay!=""}) / 3600 > 6
         for: 15m

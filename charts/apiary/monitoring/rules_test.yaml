@@ -327,6 +327,18 @@ tests:
       - expr: *firing
         eval_time: 95m
         exp_samples: []
+  - name: damaged backup
+    interval: 1m
+    input_series:
+      - {series: 'apiary_ingest_backup_damaged_objects{relay="r"}', values: 0x5 1x10 0x5}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="ApiaryBackupDamaged"}', value: 1}
+      - expr: *firing
+        eval_time: 20m
+        exp_samples: []
   - name: conflicting declaration
     interval: 1m
     input_series:

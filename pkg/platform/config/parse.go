@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/apiary-relay/apiary/pkg/platform/datadir"
 )
 
 // ErrHelp is returned by Parse after it has printed the help text.
@@ -55,7 +57,7 @@ type Options struct {
 	// OtherVariables lists the variables of programs that may share this one's environment. They cause
 	// no warning.
 	OtherVariables []string
-	// ReadFile reads the configuration file and secret files. Nil means os.ReadFile.
+	// ReadFile reads the configuration file and secret files. Nil means datadir.ReadFile.
 	ReadFile func(name string) ([]byte, error)
 	// Stdout receives the help text; nil discards it.
 	Stdout io.Writer
@@ -114,7 +116,7 @@ func load(name string, cfg any, args []string, opts Options) (*Loaded, error) {
 		opts.Environ = os.Environ()
 	}
 	if opts.ReadFile == nil {
-		opts.ReadFile = os.ReadFile
+		opts.ReadFile = datadir.ReadFile
 	}
 	if opts.Stdout == nil {
 		opts.Stdout = io.Discard

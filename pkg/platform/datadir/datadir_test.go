@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -159,4 +160,13 @@ func TestReplace(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "2", string(content))
 	require.ErrorIs(t, datadir.WriteNew(path, []byte("3")), fs.ErrExist)
+}
+
+func TestReadFile_ReadsANamedPipeOnce(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "pipe")
+	require.NoError(t, syscall.Mkfifo(path, 0o600))
+	go os.WriteFile(path, []byte("secret"), 0o600)
+	content, err := datadir.ReadFile(path)
+	require.NoError(t, err)
+	require.Equal(t, "secret", string(content))
 }

@@ -4,18 +4,23 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // maxPrivateFile is the maximum file size for LoadOrCreate, in bytes.
 const maxPrivateFile = 64 << 10
 
+// PartialSuffix and a random number end the name of a file that is still being written.
+const PartialSuffix = ".partial-"
+
 // LoadOrCreate returns the content of the file at path with surrounding whitespace removed. If the
 // file does not exist, it is written with the result of create, with mode 0600 and parent
 // directories of mode 0700. Concurrent callers all get the same content. It is an error if the file
-// is accessible to other users.
+// is accessible to other users. The content is on disk when LoadOrCreate returns.
 func LoadOrCreate(path string, create func() ([]byte, error)) (content []byte, created bool, err error) {
 	content, err = loadPrivate(path)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -48,40 +53,90 @@ func loadPrivate(path string) ([]byte, error) {
 	if info.Size() > maxPrivateFile {
 		return nil, fmt.Errorf("read private file: %s is larger than %d bytes", path, maxPrivateFile)
 	}
-	content, err := os.ReadFile(path) //nolint:gosec // the path is trusted
+	content, err := ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read private file: %w", err)
 	}
 	return bytes.TrimSpace(content), nil
 }
 
-// WriteNew atomically creates a file with mode 0600. It returns fs.ErrExist if the file exists.
-func WriteNew(path string, content []byte) error {
-	return writeAtomic(path, content, os.Link)
+// ReadFile is like os.ReadFile, and also flushes the file and its name to disk. Tools such as sed do
+// not, so a power failure could otherwise lose a key that the database already depends on.
+func ReadFile(path string) ([]byte, error) {
+	content, err := os.ReadFile(path) //nolint:gosec // the path is trusted
+	if err != nil {
+		return nil, err
+	}
+	target, _ := filepath.EvalSymlinks(path) // the target of /dev/stdin may have no name
+	// Opening a named pipe again would block.
+	if info, err := os.Stat(target); err == nil && info.Mode().IsRegular() {
+		return content, errors.Join(flush(target), flush(filepath.Dir(target)))
+	}
+	return content, nil
 }
 
-// Replace atomically creates or replaces a file with mode 0600.
+// WriteNew is like Replace, but returns fs.ErrExist if the file exists.
+func WriteNew(path string, content []byte) error {
+	return writeAtomic(path, fillWith(content), os.Link)
+}
+
+// Replace atomically and durably creates or replaces a file with mode 0600.
 func Replace(path string, content []byte) error {
-	return writeAtomic(path, content, os.Rename)
+	return Stream(path, fillWith(content))
+}
+
+// Stream is like Replace for the content that fill writes. It changes nothing if fill fails.
+func Stream(path string, fill func(io.Writer) error) error {
+	return writeAtomic(path, fill, os.Rename)
+}
+
+func fillWith(content []byte) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := w.Write(content)
+		return err
+	}
 }
 
 // writeAtomic writes a temporary file next to path and calls commit to link or rename it.
-func writeAtomic(path string, content []byte, commit func(from, to string) error) error {
-	temp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*") // mode 0600
+func writeAtomic(path string, fill func(io.Writer) error, commit func(from, to string) error) error {
+	temp, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+PartialSuffix) // mode 0600
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	// Needed after a link or a failure; harmless after a rename.
-	defer func() { _ = os.Remove(temp.Name()) }()
-	_, err = temp.Write(content)
+	err = errors.Join(fill(temp), temp.Sync(), temp.Close())
 	if err == nil {
-		err = temp.Sync()
-	}
-	if err = errors.Join(err, temp.Close()); err == nil {
 		err = commit(temp.Name(), path)
 	}
+	// Needed after a link or a failure. It precedes the flush, so that no copy of a key comes back.
+	_ = os.Remove(temp.Name())
 	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
+		return err
 	}
-	return nil
+	return SyncParents(path)
+}
+
+// SyncParents flushes the name of a new file or directory to disk. It flushes every directory above
+// path, because any of them may be new too.
+func SyncParents(path string) error {
+	dir, err := filepath.Abs(path)
+	for err == nil && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+		err = flush(dir)
+	}
+	return err
+}
+
+// flush syncs a file or directory. It skips a directory that this user may not list, and a file
+// system that cannot sync, such as a read-only one.
+func flush(path string) error {
+	f, err := os.Open(path) //nolint:gosec // the path is trusted
+	if err == nil {
+		err = errors.Join(f.Sync(), f.Close())
+	}
+	for _, skipped := range []error{fs.ErrPermission, errors.ErrUnsupported, syscall.EINVAL, syscall.EROFS} {
+		if errors.Is(err, skipped) {
+			return nil
+		}
+	}
+	return err
 }

@@ -435,6 +435,14 @@ GRANT SELECT ON ingest.usable_credentials TO apiary_ingest, apiary_media;
 -- Backups
 -- =======
 
+-- When a session's transaction began. Postgres shows that only to the session's own role and to
+-- pg_read_all_stats, so the result is NULL unless the database's owner has one of those roles.
+CREATE OR REPLACE FUNCTION ingest.transaction_start(process integer) RETURNS timestamptz
+LANGUAGE sql STRICT SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+AS $$ SELECT xact_start FROM pg_stat_get_activity(process) $$;
+REVOKE ALL ON FUNCTION ingest.transaction_start FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION ingest.transaction_start TO apiary_ingest;
+
 -- Backups and restores hold this lock in shared mode. Media deletes no objects while it is held.
 CREATE OR REPLACE FUNCTION ingest.begin_backup() RETURNS void LANGUAGE sql
 AS $$ SELECT pg_advisory_xact_lock_shared(hashtext('ingest.backup'), 0) $$;

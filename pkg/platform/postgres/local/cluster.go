@@ -201,7 +201,7 @@ func initData(ctx context.Context, cfg Config, bin Binaries, acct account, dir *
 			if err := os.Rename(staging, dir.Path("data")); err != nil {
 				return fmt.Errorf("initialize postgres data: %w", err)
 			}
-			return nil
+			return datadir.SyncParents(dir.Path("data"))
 		}
 		output = strings.TrimSpace(string(out))
 		if strings.Contains(output, "could not look up effective user ID") {

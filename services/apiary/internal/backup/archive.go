@@ -7,6 +7,7 @@
 //	manifest.json                 a Manifest
 //	UUID/rows/TABLE/N             whole rows in the text format of COPY, without the community ID
 //	UUID/objects/KEY              a file, thumbnail or Git pack
+//	UUID/damaged/KEY              "missing" or "corrupt", for an object that was not intact
 //	digests.json                  the row count and checksum of each UUID/rows/TABLE
 package backup
 
@@ -21,6 +22,7 @@ import (
 	"io"
 	"maps"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,6 +40,7 @@ const (
 
 	rowsDir    = "rows"
 	objectsDir = "objects"
+	damagedDir = "damaged"
 
 	// chunkSize is the size at which rows are flushed, because tar needs an entry's size in advance.
 	chunkSize = 4 << 20
@@ -79,6 +82,8 @@ type Manifest struct {
 	// Full is set if the archive has all communities, the relay-wide audit log and RetiredHosts.
 	Full         bool     `json:"full"`
 	RetiredHosts []string `json:"retired_hosts"`
+	// Damaged is complete only when the whole archive has been written or read.
+	Damaged []Damage `json:"-"`
 }
 
 // Community describes one community in an archive.
@@ -197,6 +202,9 @@ func (w *rowWriter) flush() error {
 // Archive is an archive that is being read. Pass it once to either Check or Relay.Restore.
 type Archive struct {
 	Manifest
+	// SaveKeys, if set, is the last step before a restore commits. The database then never depends on a
+	// key that is not on disk, and an archive that cannot be restored leaves no keys behind.
+	SaveKeys func() error
 
 	stream  io.Reader
 	tar     *tar.Reader
@@ -248,7 +256,8 @@ func (m *Manifest) validate() error {
 	return nil
 }
 
-// Check reads the rest of the archive and verifies that it is complete and unmodified.
+// Check reads the rest of the archive and verifies that it is complete and unmodified. It fills
+// in Damaged, which the caller must report.
 func (a *Archive) Check() error { return a.walk(func(entry) error { return nil }) }
 
 // entry is the file uuid/dir/name. Read an object's content from Archive.tar.
@@ -284,6 +293,10 @@ func (a *Archive) walk(visit func(entry) error) error {
 			_, _ = d.Write(e.data)
 			a.digests[path.Dir(h.Name)] = d
 		}
+		if e.dir == damagedDir {
+			a.addDamage(e)
+			continue
+		}
 		if err := visit(e); err != nil {
 			// Read errors are sticky, which tells them from errors of the destination.
 			if _, readErr := a.tar.Read(nil); readErr != nil && !errors.Is(readErr, io.EOF) {
@@ -291,6 +304,13 @@ func (a *Archive) walk(visit func(entry) error) error {
 			}
 			return fmt.Errorf("restore %q: %w", h.Name, err)
 		}
+	}
+}
+
+// addDamage ignores the communities that Select has excluded.
+func (a *Archive) addDamage(e entry) {
+	if i := slices.IndexFunc(a.Communities, func(c Community) bool { return c.UUID == e.uuid }); i >= 0 {
+		a.Damaged = append(a.Damaged, Damage{Host: a.Communities[i].Hosts[0], Object: e.name, Problem: string(e.data)})
 	}
 }
 

@@ -69,17 +69,10 @@ func (r *Relay) Backup(
 		if err := r.recordBackup(ctx, m); err != nil {
 			r.Warnf("the backup is not recorded in the audit log: %v", err)
 		}
-		communities := m.Communities
-		if m.Full {
-			communities = append(slices.Clip(communities), relayLog)
-		}
-		return writeArchive(out, to, m, func(w *writer) error {
-			for _, c := range communities {
-				if err := r.writeCommunity(ctx, tx, w, m, c); err != nil {
-					return fmt.Errorf("back up %s: %w", c.Hosts[0], err)
-				}
-			}
-			return nil
+		// This transaction keeps object deletion paused after the snapshot. It is idle, and so has no
+		// snapshot of its own. A session lock would not work through a transaction pooler.
+		return r.inTx(ctx, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(pgx.Tx) error {
+			return writeArchive(out, to, m, func(w *writer) error { return r.writeCommunities(ctx, tx, w, m) })
 		})
 	})
 }
@@ -93,11 +86,15 @@ func (r *Relay) Begin(ctx context.Context) {
 	}
 }
 
-// Confirm records that the archive of m has been stored. That resets ingest's backup age metric,
-// if the archive has all communities. A failure is only a warning.
+// Only a backup of all communities shows that earlier damage has been repaired.
+const sqlConfirm = `
+UPDATE ingest.backup_state SET snapshot_at = greatest(snapshot_at, CASE WHEN $2 THEN $1::timestamptz END),
+    unfinished = unfinished AND NOT $2, damaged_objects = greatest($3, CASE WHEN NOT $2 THEN damaged_objects END)`
+
+// Confirm records that the archive of m has been stored, and its damage. That resets ingest's backup
+// age metric, if the archive has all communities. A failure is only a warning.
 func (r *Relay) Confirm(ctx context.Context, m *Manifest) {
-	const sql = `UPDATE ingest.backup_state SET snapshot_at = greatest(snapshot_at, $1), unfinished = false WHERE $2`
-	if _, err := r.DB.Exec(ctx, sql, m.Time, m.Full); err != nil {
+	if _, err := r.DB.Exec(ctx, sqlConfirm, m.Time, m.Full, len(m.Damaged)); err != nil {
 		r.Warnf("the backup is complete, but monitoring will report it as overdue: %v", err)
 	}
 }
@@ -140,7 +137,34 @@ func (r *Relay) recordBackup(ctx context.Context, m *Manifest) error {
 	})
 }
 
-func (r *Relay) writeCommunity(ctx context.Context, tx pgx.Tx, w *writer, m *Manifest, c Community) error {
+// writeCommunities commits the snapshot before it copies any object. An open snapshot keeps every
+// version of commitlog.heads, which slows all reads and writes.
+func (r *Relay) writeCommunities(ctx context.Context, snapshot pgx.Tx, w *writer, m *Manifest) (err error) {
+	communities := m.Communities
+	if m.Full {
+		communities = append(slices.Clip(communities), relayLog)
+	}
+	objects := make([]inventory, len(communities))
+	for i, c := range communities {
+		if err := writeRows(ctx, snapshot, w, m, c); err != nil {
+			return fmt.Errorf("back up %s: %w", c.Hosts[0], err)
+		}
+		if objects[i], err = readInventory(ctx, snapshot, c); err != nil {
+			return err
+		}
+	}
+	if err := snapshot.Commit(ctx); err != nil {
+		return fmt.Errorf("end the snapshot: %w", err)
+	}
+	for i, c := range communities {
+		if err := r.writeObjects(ctx, objects[i], w, m, c); err != nil {
+			return fmt.Errorf("back up %s: %w", c.Hosts[0], err)
+		}
+	}
+	return nil
+}
+
+func writeRows(ctx context.Context, tx pgx.Tx, w *writer, m *Manifest, c Community) error {
 	for _, t := range tables {
 		rows := w.rows(path.Join(c.UUID, rowsDir, t.Name))
 		if err := t.dump(ctx, tx, c, m.Columns[t.Name], rows); err != nil {
@@ -150,13 +174,19 @@ func (r *Relay) writeCommunity(ctx context.Context, tx pgx.Tx, w *writer, m *Man
 			return err
 		}
 	}
-	return eachObject(ctx, tx, c, func(key string, hash []byte) error {
-		name, ok := strings.CutPrefix(key, c.objectPrefix())
-		if !ok {
-			return fmt.Errorf("object %s is outside of %s", key, c.objectPrefix())
-		}
-		return r.readObject(ctx, key, hash, func(size int64, content io.Reader) error {
+	return nil
+}
+
+func (r *Relay) writeObjects(ctx context.Context, objects inventory, w *writer, m *Manifest, c Community) error {
+	return objects.each(func(key, hash string) error {
+		name := strings.TrimPrefix(key, c.objectPrefix())
+		problem, err := r.readObject(ctx, key, hash, func(size int64, content io.Reader) error {
 			return w.add(path.Join(c.UUID, objectsDir, name), size, content)
 		})
+		if err != nil || problem == "" {
+			return err
+		}
+		m.Damaged = append(m.Damaged, Damage{Host: c.Hosts[0], Object: name, Problem: problem})
+		return w.add(path.Join(c.UUID, damagedDir, name), int64(len(problem)), strings.NewReader(problem))
 	})
 }

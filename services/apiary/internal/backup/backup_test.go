@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -237,14 +236,40 @@ DELETE FROM ingest.communities`)
 	require.Equal(t, 1, source.number(`count(*) FROM media.blobs`))
 }
 
-func TestBackup_ReportsDamagedObjects(t *testing.T) {
+// watchedStore calls onOpen before it opens an object.
+type watchedStore struct {
+	objstore.Store
+
+	onOpen func()
+}
+
+func (s watchedStore) Open(ctx context.Context, key string) (objstore.Object, error) {
+	s.onOpen()
+	return s.Store.Open(ctx, key)
+}
+
+func TestBackupAndMove_CopyObjectsWithoutASnapshot(t *testing.T) {
 	source := newSource(t)
-	require.NoError(t, source.Objects.Put(t.Context(), "blobs/1/a/file", strings.NewReader("x"), 1))
-	require.ErrorContains(t, source.backupTo(io.Discard, ""), "does not match its hash")
-	require.NoError(t, source.Objects.Delete(t.Context(), "blobs/1/a/file"))
-	require.ErrorContains(t, source.backupTo(io.Discard, ""), "is missing")
-	source.AllowDamaged = true
-	require.NoError(t, source.backupTo(io.Discard, ""))
+	opened := 0
+	source.Objects = watchedStore{source.Objects, func() {
+		opened++
+		require.Zero(t, source.number(`count(coalesce(backend_xmin, backend_xid)) FROM pg_stat_activity
+WHERE datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()`))
+		require.Equal(t, 1, source.number(`ingest.backup_running()::integer`))
+	}}
+	source.backup("")
+	require.NoError(t, newMove(source, newRelay(t, pgtest.Empty(t)), nil).Run(t.Context()))
+	require.Equal(t, 2, opened)
+}
+
+func TestRestore_SavesKeysBeforeItCommits(t *testing.T) {
+	data := newSource(t).backup("")
+	target := newRelay(t, pgtest.Empty(t))
+	failToSave := func(a *Archive) { a.SaveKeys = func() error { return io.ErrShortWrite } }
+	require.ErrorIs(t, target.restore(data[:len(data)-1], failToSave), ErrCorrupt)
+	require.ErrorIs(t, target.restore(data, failToSave), io.ErrShortWrite)
+	target.requireEmpty()
+	require.NoError(t, target.restore(data, func(a *Archive) { a.SaveKeys = func() error { return nil } }))
 }
 
 func TestConfirm_RecordsLatestFullBackup(t *testing.T) {

@@ -88,7 +88,11 @@ func (c *copier) round(ctx context.Context, steps ...func(ctx context.Context, s
 		if c.history != 0 && c.history != history {
 			return errors.New("the source's database has restarted or failed over")
 		}
-		if err := c.copyObjects(ctx, tx); err != nil {
+		objects, err := readInventory(ctx, tx, c.from)
+		if err != nil {
+			return err
+		}
+		if err := c.copyObjects(ctx, objects); err != nil {
 			return fmt.Errorf("copy objects: %w", err)
 		}
 		if err := c.copyEvents(ctx, tx); err != nil {
@@ -105,20 +109,36 @@ func (c *copier) round(ctx context.Context, steps ...func(ctx context.Context, s
 	})
 }
 
-func (c *copier) copyObjects(ctx context.Context, snapshot pgx.Tx) error {
+// copyExistingObjects holds no snapshot while it copies, so that the rounds hold theirs only for the
+// objects that are new.
+func (c *copier) copyExistingObjects(ctx context.Context) error {
+	var objects inventory
+	if err := c.Source.inTx(ctx, snapshotOptions, func(tx pgx.Tx) (err error) {
+		objects, err = readInventory(ctx, tx, c.from)
+		return err
+	}); err != nil {
+		return err
+	}
+	return c.Source.inTx(ctx, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(pgx.Tx) error {
+		return c.copyObjects(ctx, objects)
+	})
+}
+
+func (c *copier) copyObjects(ctx context.Context, objects inventory) error {
 	for name := range c.objects {
 		c.objects[name] = false
 	}
-	return eachObject(ctx, snapshot, c.from, func(key string, hash []byte) error {
+	return objects.each(func(key, hash string) error {
 		name := strings.TrimPrefix(key, c.from.objectPrefix())
 		_, copied := c.objects[name]
 		c.objects[name] = true
 		if copied {
 			return nil
 		}
-		return c.Source.readObject(ctx, key, hash, func(size int64, content io.Reader) error {
+		_, err := c.Source.readObject(ctx, key, hash, func(size int64, content io.Reader) error {
 			return c.Target.Objects.Put(ctx, c.to.objectPrefix()+name, content, size)
 		})
+		return err
 	})
 }
 

@@ -285,6 +285,9 @@ func (m *Move) transfer(ctx context.Context, tx pgx.Tx) error {
 	if err != nil {
 		return err
 	}
+	if err := c.copyExistingObjects(ctx); err != nil {
+		return fmt.Errorf("copy objects: %w", err)
+	}
 	if err := c.round(ctx, c.copyAll); err != nil {
 		return err
 	}

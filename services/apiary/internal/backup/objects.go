@@ -1,12 +1,9 @@
 package backup
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"iter"
 
@@ -38,40 +35,6 @@ WHERE s.key IS NULL OR o.object_key IS NULL
         WHERE NOT arrived AND starts_with(s.key, 'blobs/' || community_id || '/'))
 ORDER BY 1`
 )
-
-// eachObject visits the key and the hash of each of a community's objects. The hash can be nil.
-func eachObject(ctx context.Context, tx pgx.Tx, c Community, visit func(key string, hash []byte) error) error {
-	var key string
-	var hash []byte
-	rows, _ := tx.Query(ctx, sqlObjects, c.ID) // ForEachRow reports the error
-	_, err := pgx.ForEachRow(rows, []any{&key, &hash}, func() error { return visit(key, hash) })
-	return err
-}
-
-// readObject passes an object to read, which must consume it, and checks it against want.
-func (r *Relay) readObject(
-	ctx context.Context, key string, want []byte, read func(size int64, content io.Reader) error,
-) error {
-	object, err := r.Objects.Open(ctx, key)
-	if errors.Is(err, fs.ErrNotExist) {
-		return r.damaged(fmt.Errorf("object %s is missing (check --data and --media.s3.bucket)", key))
-	} else if err != nil {
-		return err
-	}
-	defer object.Close()
-	size, err := object.Seek(0, io.SeekEnd)
-	if err == nil {
-		_, err = object.Seek(0, io.SeekStart)
-	}
-	hash := sha256.New()
-	if err == nil {
-		err = read(size, io.TeeReader(object, hash))
-	}
-	if err == nil && want != nil && !bytes.Equal(want, hash.Sum(nil)) {
-		err = r.damaged(fmt.Errorf("object %s does not match its hash", key))
-	}
-	return err
-}
 
 // Mismatch is an object that only the database or only the object store has.
 type Mismatch struct {

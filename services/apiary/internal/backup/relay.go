@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -49,14 +50,23 @@ func (r *Relay) schema(ctx context.Context) (int64, error) {
 }
 
 // inTx runs fn while object deletion is paused. Unlike postgres.InTx, it never retries, because fn
-// consumes a stream.
+// consumes a stream. fn may commit early, which also ends the pause.
 func (r *Relay) inTx(ctx context.Context, opts pgx.TxOptions, fn func(pgx.Tx) error) error {
-	return pgx.BeginTxFunc(ctx, r.DB, opts, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, sqlSetUp); err != nil {
-			return fmt.Errorf("start transaction: %w; connect as the database's owner", err)
-		}
-		return fn(tx)
-	})
+	tx, err := r.DB.BeginTx(ctx, opts)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback(ctx) }() // a failure closes the connection
+	if _, err := tx.Exec(ctx, sqlSetUp); err != nil {
+		return fmt.Errorf("start transaction: %w; connect as the database's owner", err)
+	}
+	if err := fn(tx); err != nil {
+		return err
+	}
+	if err := tx.Commit(ctx); !errors.Is(err, pgx.ErrTxClosed) {
+		return err
+	}
+	return nil
 }
 
 func (r *Relay) damaged(err error) error {

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"path"
 	"slices"
@@ -101,6 +100,12 @@ SELECT setval($1::text, $2::bigint + 10000) WHERE $2 > coalesce(pg_sequence_last
 INSERT INTO public.apiary_clock_errors AS e SELECT * FROM json_populate_recordset(NULL::public.apiary_clock_errors, $1)
 ON CONFLICT (hours_behind) DO UPDATE
 SET first_shown = least(e.first_shown, excluded.first_shown), last_shown = greatest(e.last_shown, excluded.last_shown)`
+
+	// The trash's period starts again, as after a legal hold, and each item keeps its time of deletion.
+	// The archive's time $2 and the confirmed time keep a clock that is behind from shortening it.
+	sqlRestartTrash = `
+UPDATE ingest.communities
+SET hold_changed_at = greatest(clock_timestamp(), $2, (SELECT confirmed_at FROM public.apiary_clock)) WHERE id = $1`
 
 	// The operator may be restoring in order to undo a retention policy.
 	sqlDelayRetention = `
@@ -265,6 +270,9 @@ func (s *restore) run(ctx context.Context) error {
 		if err := s.convert(ctx, c); err != nil {
 			return err
 		}
+		if _, err := s.tx.Exec(ctx, sqlRestartTrash, c.ID, s.archive.Time); err != nil {
+			return fmt.Errorf("restart the trash's period: %w", err)
+		}
 		tag, err := s.tx.Exec(ctx, sqlDelayRetention, c.ID)
 		if err != nil {
 			return fmt.Errorf("delay retention: %w", err)
@@ -279,7 +287,10 @@ func (s *restore) run(ctx context.Context) error {
 	if err := s.activate(ctx, actionRestored); err != nil {
 		return fmt.Errorf("activate communities: %w", err)
 	}
-	return nil
+	if s.archive.SaveKeys == nil {
+		return nil
+	}
+	return s.archive.SaveKeys()
 }
 
 // rewindClock makes the time of the archive the confirmed time, unless the relay has a community from before
@@ -370,12 +381,7 @@ func (s *restore) verify(ctx context.Context, c Community) error {
 	if err := s.checkLog(ctx, c); err != nil {
 		return err
 	}
-	if err := eachObject(ctx, s.tx, c, func(key string, hash []byte) error {
-		return s.readObject(ctx, key, hash, func(_ int64, content io.Reader) error {
-			_, err := io.Copy(io.Discard, content)
-			return err
-		})
-	}); err != nil {
+	if err := s.verifyObjects(ctx, c); err != nil {
 		return err
 	}
 	secret, _ := hex.DecodeString(s.archive.Keys[AuditKey]) // a malformed key fails the signature check

@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/datadir"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/importer/slack"
@@ -161,12 +162,7 @@ func (r *run) resume(ctx context.Context, ledger *os.File) error {
 
 // saveSeed fails if a concurrent run has saved its own.
 func (r *run) saveSeed() error {
-	f, err := os.OpenFile(r.seedPath(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintln(f, hex.EncodeToString(r.Seed[:]))
-	return errors.Join(err, f.Sync(), f.Close())
+	return datadir.WriteNew(r.seedPath(), []byte(hex.EncodeToString(r.Seed[:])+"\n"))
 }
 
 func (r *run) registerAuthors(ctx context.Context) error {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -145,20 +146,37 @@ func (c *Catalog) checkBlob(ctx context.Context, db stmt.DB, u User, hash blosso
 	return checkWaiting(ctx, db, u.Community, communityQuota)
 }
 
-// FindIntact is like Find, but also returns ErrNotFound if the object store has lost the blob.
-// Uploading the blob again then repairs it.
+// FindIntact is like Find, but also returns ErrNotFound if the object store has lost or corrupted
+// the blob, or has lost its thumbnail. Uploading the blob again then repairs it.
 func (c *Catalog) FindIntact(ctx context.Context, u User, hash blossom.Hash) (Blob, error) {
 	b, err := c.Find(ctx, u.Community, hash)
 	if err != nil {
 		return b, err
 	}
-	object, err := c.Objects.Open(ctx, b.ObjectKey)
-	if errors.Is(err, fs.ErrNotExist) {
-		return b, ErrNotFound
-	} else if err != nil {
-		return b, fault.Wrap(fault.Overloaded, "", err)
+	stored, err := c.hashObject(ctx, b.ObjectKey)
+	if err == nil && b.Blurhash != "" {
+		_, err = c.hashObject(ctx, ThumbnailKey(b.ObjectKey))
 	}
-	return b, object.Close()
+	if err == nil && stored != hash {
+		err = ErrNotFound
+	}
+	return b, err
+}
+
+// hashObject returns ErrNotFound if the object is missing, or cannot be read to its end, as on a bad sector.
+func (c *Catalog) hashObject(ctx context.Context, key string) (blossom.Hash, error) {
+	object, err := c.Objects.Open(ctx, key)
+	if errors.Is(err, fs.ErrNotExist) {
+		return blossom.Hash{}, ErrNotFound
+	} else if err != nil {
+		return blossom.Hash{}, fault.Wrap(fault.Overloaded, "", err)
+	}
+	defer object.Close()
+	hash := sha256.New()
+	if _, err := io.Copy(hash, object); err != nil {
+		return blossom.Hash{}, ErrNotFound
+	}
+	return blossom.Hash(hash.Sum(nil)), nil
 }
 
 // Write stores a blob's bytes and optional thumbnail, and sets b.ObjectKey. They are garbage

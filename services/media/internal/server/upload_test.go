@@ -94,6 +94,25 @@ func TestUpload_RepairsLostObject(t *testing.T) {
 	alice.get("data").is(200)
 }
 
+func TestUpload_RepairsCorruptObject(t *testing.T) {
+	alice := newFixture(t).user(openHost, "alice")
+	alice.put("data").is(200)
+	require.NoError(t, alice.catalog.Objects.Put(t.Context(), alice.collect()[0], strings.NewReader("dbta"), 4))
+	alice.put("data").is(200)
+	require.Equal(t, "data", alice.get("data").body)
+	repaired := alice.collect()
+	alice.put("data").is(200)
+	require.Equal(t, repaired, alice.collect(), "an intact object is not written again")
+}
+
+func TestUpload_RepairsLostThumbnail(t *testing.T) {
+	alice := newFixture(t).user(openHost, "alice")
+	alice.put(pngImage(5)).is(200)
+	require.NoError(t, alice.catalog.Objects.Delete(t.Context(), alice.collect()[1]))
+	alice.put(pngImage(5)).is(200)
+	require.Len(t, alice.collect(), 2)
+}
+
 func TestUpload_RechecksAccessAtCommit(t *testing.T) {
 	bob := newFixture(t).user(closedHost, "bob")
 	finish := bob.startPut("data")

@@ -15,13 +15,17 @@ import (
 	"golang.org/x/term"
 
 	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/datadir"
 	"github.com/apiary-relay/apiary/services/apiary/internal/backup"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
 )
 
-// nameLayout is the end of a generated file name, as a time layout.
-const nameLayout = "20060102T150405Z.tar.zst.age"
+// The ends of generated file names, as time layouts.
+const (
+	nameLayout    = "20060102T150405Z.tar.zst.age"
+	damagedLayout = "20060102T150405Z.damaged.tar.zst.age"
+)
 
 // abandonedAge is how long a partial file must be unchanged before its backup counts as killed.
 const abandonedAge = 12 * time.Hour
@@ -33,7 +37,7 @@ type Backup struct {
 	Recipient  []string      `help:"Public key to encrypt to, from age-keygen. Can be repeated." env:"-" placeholder:"age1..."`
 	Passphrase config.Secret `help:"Passphrase to encrypt with, instead of a public key."`
 	NoKeys     bool          `help:"Omit the relay's secret keys, which all communities share." env:"-"`
-	Keep       uint          `help:"Number of dated files to keep in the directory. 0 keeps all." env:"-" placeholder:"N"`
+	Keep       uint          `help:"Number of dated files to keep in the directory. Damaged archives are counted separately. 0 keeps all." env:"-" placeholder:"N"`
 
 	Archives     ArchiveFlags `embed:""`
 	StorageFlags `embed:""`
@@ -78,14 +82,27 @@ func (c *Backup) Run(ctx context.Context, env command.Env) error {
 			m, err = relay.Backup(ctx, io.MultiWriter(out, bar), to, string(c.Community), keys)
 			return err
 		}
+		// A generated name must show damage, and a bucket cannot rename. So the first damaged object starts
+		// the archive again under the other name (ADR 250).
+		relay.AllowDamaged = file == c.File
 		if file == "-" {
 			err = write(env.Out)
 			env.Out = env.Err
 		} else {
 			err = store.write(ctx, file, write)
 		}
+		if errors.Is(err, backup.ErrDamagedObject) {
+			relay.AllowDamaged = true
+			file = c.datedFile(damagedLayout)
+			err = store.write(ctx, file, write)
+		}
 		if err != nil {
 			return err
+		}
+		// A failure would make a scheduler retry, and each retry would prune an older archive.
+		if len(m.Damaged) > 0 {
+			relay.Warnf(`the archive has everything but the damaged objects (%d); see "Repair damage" in the backup guide`,
+				len(m.Damaged))
 		}
 		relay.Confirm(ctx, m)
 		return errors.Join(report(env, m, "created", file), c.prune(ctx, store, m, file))
@@ -105,7 +122,7 @@ func (c *Backup) recipients() ([]age.Recipient, error) {
 
 func (c *Backup) destination(env command.Env, store archiveStore) (string, error) {
 	if store.isDir(c.File) {
-		return filepath.Join(c.File, c.namePrefix()+time.Now().UTC().Format(nameLayout)), nil
+		return c.datedFile(nameLayout), nil
 	}
 	if c.Keep > 0 {
 		return "", command.Usagef("--keep requires a directory, but %s is not one; in a bucket, end it with a slash", c.File)
@@ -114,6 +131,10 @@ func (c *Backup) destination(env command.Env, store archiveStore) (string, error
 		return "", command.Usagef("standard output is a terminal; redirect it or name a file")
 	}
 	return c.File, nil
+}
+
+func (c *Backup) datedFile(layout string) string {
+	return filepath.Join(c.File, c.namePrefix()+time.Now().UTC().Format(layout))
 }
 
 func (c *Backup) namePrefix() string { return cmp.Or(string(c.Community), "all_communities") + "-" }
@@ -125,31 +146,37 @@ func (c *Backup) removeAbandoned() error {
 	}
 	entries, err := os.ReadDir(c.File)
 	for _, f := range entries {
-		name, _, partial := strings.Cut(f.Name(), command.PartialSuffix)
+		name, _, partial := strings.Cut(f.Name(), datadir.PartialSuffix)
 		info, statErr := f.Info()
-		if partial && c.isDated(name) && statErr == nil && time.Since(info.ModTime()) > abandonedAge {
+		if partial && c.layoutOf(name) != "" && statErr == nil && time.Since(info.ModTime()) > abandonedAge {
 			err = errors.Join(err, os.Remove(filepath.Join(c.File, f.Name())))
 		}
 	}
 	return err
 }
 
-// isDated reports whether name is a generated file name of the same scope.
-func (c *Backup) isDated(name string) bool {
+// layoutOf returns the layout of a generated file name of the same scope, or "" for any other name.
+func (c *Backup) layoutOf(name string) string {
 	date, ok := strings.CutPrefix(name, c.namePrefix())
-	_, err := time.Parse(nameLayout, date)
-	return ok && err == nil
+	for _, layout := range []string{nameLayout, damagedLayout} {
+		if _, err := time.Parse(layout, date); ok && err == nil {
+			return layout
+		}
+	}
+	return ""
 }
 
 // prune deletes the oldest dated files. It keeps them if the newest archive is empty, because the
 // database may have been lost. Files that are dated after the new file are neither counted nor deleted. Either
-// their clock or this one is wrong, and counting them could delete the new file.
+// their clock or this one is wrong, and counting them could delete the new file. Damaged and undamaged
+// archives never replace each other.
 func (c *Backup) prune(ctx context.Context, store archiveStore, newest *backup.Manifest, file string) error {
 	if c.Keep == 0 || len(newest.Communities) == 0 {
 		return nil
 	}
 	names, err := store.list(ctx, c.File) // sorted by name, and therefore by date
-	names = slices.DeleteFunc(names, func(name string) bool { return !c.isDated(name) || name > filepath.Base(file) })
+	own := filepath.Base(file)
+	names = slices.DeleteFunc(names, func(name string) bool { return c.layoutOf(name) != c.layoutOf(own) || name > own })
 	for ; err == nil && uint(len(names)) > c.Keep; names = names[1:] {
 		err = store.remove(ctx, filepath.Join(c.File, names[0]))
 	}

@@ -60,7 +60,9 @@ func (r *relay) useDatabase(url string) {
 	r.host.Postgres = new(config.MustDefault(database.Connector{URL: config.NewSecret(url), MaxConns: 3}))
 }
 
-func (r *relay) start() {
+func (r *relay) start() { r.startWith(r.Context()) }
+
+func (r *relay) startWith(ctx context.Context) {
 	tel, err := telemetry.New(r.Context(), telemetry.Config{}, "test", "", r.Output())
 	require.NoError(r, err)
 	r.host.Metrics, r.host.RPC = tel.Registry, rpc.Deps{
@@ -72,7 +74,7 @@ func (r *relay) start() {
 	services, err := apiary.New(r.Context(), r.cfg, r.host, map[string]string{"ingest": r.doctor.Ingest})
 	require.NoError(r, err)
 	ready, done := make(chan struct{}), make(chan error, 1)
-	go func() { done <- services.Run(r.Context(), func() { close(ready) }) }()
+	go func() { done <- services.Run(ctx, func() { close(ready) }) }()
 	select {
 	case <-ready:
 	case err := <-done:
@@ -224,11 +226,21 @@ INSERT INTO media.repositories (community_id, name, owner, channel_id, announcem
 VALUES (1, 'site', sha256(''), 1, '', '{}', '');
 INSERT INTO media.packs VALUES (1, 'site', 'blobs/1/git/pack', 1, '', 1);
 INSERT INTO public.apiary_migrations (version_id, is_applied) VALUES (99999, true);
-UPDATE ingest.backup_state SET unfinished = true`)
+UPDATE ingest.backup_state SET unfinished = true, damaged_objects = 2`)
 		}, []string{
 			`ERROR files: uploaded files are missing.*\n  Fix: Run "apiary objects"`, `ERROR repositories: .*missing`,
 			`WARNING backups: the latest backup .* failed`, `WARNING backups: the schema is newer than this release`,
+			`ERROR backups: .*missing or corrupt objects \(2\)`,
 		}},
+		"old transaction": {func(r *relay) {
+			tx, err := pgtest.New(r.T).Begin(r.Context())
+			require.NoError(r, err)
+			r.Cleanup(func() { _ = tx.Rollback(r.Context()) })
+			_, err = tx.Exec(r.Context(), `SET TRANSACTION ISOLATION LEVEL REPEATABLE READ;
+SET LOCAL application_name = 'report'; SELECT 1`)
+			require.NoError(r, err)
+			r.exec(`DO $$ BEGIN FOR i IN 0..10000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$`)
+		}, []string{`WARNING transactions: process \d+ .*"report".*\n  Fix: .*pg_terminate_backend`}},
 		"test email without a server": {func(r *relay) { r.doctor.Email = "olga@example.com" }, []string{
 			`ERROR email: no workflow replica sent the test email\n  Fix: Set --workflow.smtp-url`,
 		}},

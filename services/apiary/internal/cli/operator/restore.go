@@ -61,6 +61,9 @@ func (c *Restore) Run(ctx context.Context, env command.Env) error {
 		if err == nil {
 			err = writeKeys(env, c.KeysDir, archive)
 		}
+		if len(archive.Damaged) > 0 {
+			status = "damaged"
+		}
 	default:
 		err = c.restore(ctx, env, archive)
 	}
@@ -68,7 +71,11 @@ func (c *Restore) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	return report(env, &archive.Manifest, status, c.File)
+	if len(archive.Damaged) > 0 && !c.AllowDamaged {
+		err = fmt.Errorf("the archive has everything but the listed objects (%d); restore it with --allow-damaged",
+			len(archive.Damaged))
+	}
+	return errors.Join(report(env, &archive.Manifest, status, c.File), err)
 }
 
 // openFile does not choose the newest archive of a directory, which may be from after the loss.
@@ -141,14 +148,8 @@ func (c *Restore) restore(ctx context.Context, env command.Env, archive *backup.
 		env.Notef("warning: the relay may have other keys than the archive, in which case each restored audit log gets " +
 			"a log.resigned entry; before a new relay's first start, extract the keys with --check --keys-dir")
 	}
-	err = storage.with(ctx, env, true, func(relay *backup.Relay) error { return relay.Restore(ctx, archive) })
-	if err != nil {
-		return err
-	}
-	if err := writeKeys(env, dir, archive); err != nil {
-		return fmt.Errorf("the data was restored, but not the keys: %w; extract them with --check --keys-dir", err)
-	}
-	return nil
+	archive.SaveKeys = func() error { return writeKeys(env, dir, archive) }
+	return storage.with(ctx, env, true, func(relay *backup.Relay) error { return relay.Restore(ctx, archive) })
 }
 
 // writeKeys does nothing if dir is empty, and never replaces a key.

@@ -40,7 +40,7 @@ type StorageFlags struct {
 	RelayKey     config.Secret   `name:"ingest.relay-key" help:"The relay's secret key. By default, it comes from the running server or the data directory." placeholder:"HEX"`
 	AuditKey     config.Secret   `name:"audit.signing-key" help:"The relay's audit key. By default, it comes from the running server or the data directory." placeholder:"HEX"`
 	EscrowSecret config.Secret   `name:"ingest.escrow-secret" help:"The secret for people's keys. By default, it comes from the running server or the data directory." placeholder:"SECRET"`
-	AllowDamaged bool            `help:"Continue despite missing or modified files, a broken audit log or a wrong key in the archive." env:"-"`
+	AllowDamaged bool            `help:"Continue a restore or a move despite missing or modified files, a broken audit log or a wrong key in the archive." env:"-"`
 }
 
 // hostname is a flag that holds a normalized hostname.
@@ -219,9 +219,13 @@ func report(env command.Env, m *backup.Manifest, status, file string) error {
 	for _, c := range m.Communities {
 		rows = append(rows, []any{c.Hosts[0], c.Events, c.Files, c.Repositories})
 	}
+	for _, d := range m.Damaged {
+		rows = append(rows, []any{command.Printable(fmt.Sprintf("%s in %s: %s", d.Problem, d.Host, d.Object))})
+	}
 	snapshot := m.Time.UTC().Format(time.RFC3339)
 	rows = append(rows, []any{fmt.Sprintf("%s %s (snapshot of %s)", status, file, snapshot)})
 	return env.Table(command.Fields{
 		"status": status, "file": file, "snapshot": snapshot, "communities": m.Communities,
+		"damaged": append([]backup.Damage{}, m.Damaged...),
 	}, rows)
 }

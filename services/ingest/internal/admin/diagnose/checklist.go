@@ -29,6 +29,10 @@ SELECT false, 'the latest backup of all communities failed or was interrupted',
     'Read the log of its job, or of apiary-backup.service, and run it again.'
 FROM ingest.backup_state WHERE id = 1 AND unfinished AND NOT ingest.backup_running()
 UNION ALL
+SELECT true, format('the latest backup found missing or corrupt objects (%s)', damaged_objects),
+    'List them with "apiary restore --check". Then follow "Repair damage" in the backup guide.'
+FROM ingest.backup_state WHERE id = 1 AND damaged_objects > 0
+UNION ALL
 SELECT false, 'the schema is newer than this release, whose "apiary backup" therefore fails',
     'Make the scheduled backup run the newer release, as "Roll back" in the upgrade guide shows, and run it once.'
 FROM ingest.backup_state WHERE id = 1 AND snapshot_at < $2

@@ -51,6 +51,26 @@ SELECT false, format('replication slot %s is inactive and retains WAL, which can
     format('Reconnect its standby, or run "SELECT pg_drop_replication_slot(%L)".', slot_name)
 FROM pg_replication_slots WHERE NOT active AND restart_lsn IS NOT NULL`)
 
+// An old snapshot keeps every version of commitlog.heads, so its cost grows with the commits since. Their
+// number is also known when the start is hidden. A standby's feedback has no database. A vacuum keeps
+// no rows.
+var sqlOldTransactions = stmt.Query0[findingRow](`
+SELECT false AS is_error,
+    format('process %s (user %s, application "%s") holds an old transaction, which slows every read and write',
+        pid, usename, application_name) AS problem,
+    format('Let it finish, or end it with "SELECT pg_terminate_backend(%s)".', pid) AS remedy
+FROM pg_stat_activity a
+WHERE coalesce(datname = current_database(), true) AND usename IS NOT NULL
+    AND coalesce(backend_xmin, backend_xid) IS NOT NULL
+    AND NOT EXISTS (SELECT FROM pg_stat_progress_vacuum v WHERE v.pid = a.pid)
+    AND (ingest.transaction_start(pid) < now() - interval '5 minutes' OR age(backend_xid) > 10000
+        -- Every new snapshot is as old as the oldest writer, which alone is at fault.
+        OR age(backend_xmin) > greatest(10000, age(pg_snapshot_xmin(pg_current_snapshot())::xid)))
+UNION ALL
+SELECT false, format('the prepared transaction %L is old, which slows every read and write', gid),
+    'End it with COMMIT PREPARED or ROLLBACK PREPARED.'
+FROM pg_prepared_xacts WHERE prepared < now() - interval '5 minutes'`, stmt.WallClock("only reports"))
+
 // Text indexes are in the order of the database's collation. The locale C has no version, and never changes.
 var sqlCollation = stmt.Query0[findingRow](`
 SELECT true AS is_error,
@@ -114,6 +134,7 @@ func Probes(db *pgxpool.Pool, b *bus.Bus, replicas int) map[string]clusterstatus
 		"postgres-settings":    query(db, sqlSettings),
 		"postgres-replication": query(db, sqlReplication),
 		"postgres-collation":   query(db, sqlCollation),
+		"transactions":         query(db, sqlOldTransactions),
 		"moves":                query(db, sqlMoves),
 		"key-rotation":         query(db, sqlKeyRotations),
 		"retention":            query(db, sqlPendingRetention),

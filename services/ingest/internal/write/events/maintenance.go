@@ -39,16 +39,23 @@ var sqlEventsAt = stmt.Query2[tenant.ID, []int64, Row](`
 SELECT $1::bigint AS community_id, e.body FROM unnest($2::bigint[]) AS q (seq)
 CROSS JOIN ingest.events_by_seq($1, q.seq) AS e`)
 
-var sqlBackupAge = stmt.Query0[time.Duration](`
-SELECT now() - snapshot_at FROM ingest.backup_state`, stmt.Scans("backup_state"))
+// BackupState describes the latest backup.
+type BackupState struct {
+	// Age is that of the latest backup of all communities, or of the installation if there is none.
+	Age            time.Duration
+	DamagedObjects int64
+}
 
-// BackupAge returns the age of the latest backup of all communities, or of the installation if
-// there is none.
-func (s *Store) BackupAge(ctx context.Context) (age time.Duration, err error) {
-	if err := sqlBackupAge().Scan(ctx, s.Pool, &age); err != nil {
-		return 0, fmt.Errorf("read backup age: %w", err)
+var sqlBackupState = stmt.Query0[BackupState](`
+SELECT now() - snapshot_at AS age, damaged_objects FROM ingest.backup_state`, stmt.Scans("backup_state"))
+
+// BackupState returns what "apiary backup" has recorded.
+func (s *Store) BackupState(ctx context.Context) (BackupState, error) {
+	state, err := sqlBackupState().One(ctx, s.Pool)
+	if err != nil {
+		return state, fmt.Errorf("read backup state: %w", err)
 	}
-	return age, nil
+	return state, nil
 }
 
 // UnsafeSettings returns the Postgres settings that could lose committed data.
@@ -104,11 +111,14 @@ func NextPage(page []Candidate, limit int) (positions []int64, next int64) {
 
 // EraseAt erases the events at up to ErasePage positions of the log, and runs advance in the same transaction, so
 // that a failover cannot keep a sweep's cursor and lose its deletions. It reports whether advance changed a row.
-// It holds the community lock.
+// It holds the community lock. The commands in before run while the events still exist.
 func (s *Store) EraseAt(
-	ctx context.Context, community tenant.ID, positions []int64, advance stmt.Command,
+	ctx context.Context, community tenant.ID, positions []int64, advance stmt.Command, before ...stmt.Command,
 ) (advanced bool, err error) {
 	_, err = s.eraseLocked(ctx, community, sqlEventsAt(community, positions), func(b *pgx.Batch) {
+		for _, command := range before {
+			command.Queue(b)
+		}
 		advance.Queue(b).Exec(func(tag pgconn.CommandTag) error {
 			advanced = tag.RowsAffected() > 0
 			return nil
