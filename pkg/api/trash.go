@@ -9,8 +9,8 @@ var (
 	// RestoreTrash brings one item back. The status is 404 if the item is not in the trash.
 	RestoreTrash = operate[TrashRequest, Restored]("POST /operator/communities/trash/restore")
 	// EraseTrash erases one item early. The status is 404 if the item is not in the trash, and 403 under a
-	// legal hold.
-	EraseTrash = operate[TrashRequest, Empty]("POST /operator/communities/trash/erase")
+	// legal hold. A file need not be in the trash, and its hash stays blocked.
+	EraseTrash = operate[TrashRequest, TrashErased]("POST /operator/communities/trash/erase")
 )
 
 // TrashPeriod is the time after which the relay erases an item in the trash.
@@ -70,5 +70,11 @@ type TrashRequest struct {
 // Restored is the result of a restore.
 type Restored struct {
 	// Warning says what did not come back with the item, if anything.
+	Warning string `json:"warning,omitempty"`
+}
+
+// TrashErased is the result of erasing an item.
+type TrashErased struct {
+	// Warning is set if a hash was blocked, but no file had it.
 	Warning string `json:"warning,omitempty"`
 }

@@ -45,6 +45,7 @@ var fileCases = map[string]func(*fileFixture){
 	"deleted message":                            testFileAfterDeletion,
 	"deleted message with edits":                 testEditedFileAfterDeletion,
 	"expired message":                            testFileAfterExpiration,
+	"erased channel":                             testFileInErasedChannel,
 	"recreated channel":                          testFileInRecreatedChannel,
 	"replayed message":                           testFileInReplayedMessage,
 	"channel visibility":                         testFileFollowsVisibility,
@@ -281,8 +282,21 @@ func testFileAfterExpiration(f *fileFixture) {
 	f.requireReaders(d, "alice")
 }
 
+func testFileInErasedChannel(f *fileFixture) {
+	d, _ := f.share()
+	again := f.upload("bob", 2)
+	f.post(f.bob, "secret", attaching(again))
+	f.upload("bob", 2)
+	f.command(f.alice, nostr.KindDeleteChannel, "secret")
+	f.cluster.EraseChannel(f, f.host, "secret")
+	f.cluster.Settle(f, f.host)
+	f.requireReaders(d)
+	f.requireReaders(again, "bob")
+}
+
 func testFileInRecreatedChannel(f *fileFixture) {
 	d, _ := f.share()
+	f.upload("alice", 1) // keeps the file when the channel is erased
 	f.command(f.alice, nostr.KindDeleteChannel, "secret")
 	f.cluster.EraseChannel(f, f.host, "secret")
 	f.command(f.mallory, nostr.KindCreateChannel, "secret")
@@ -292,6 +306,7 @@ func testFileInRecreatedChannel(f *fileFixture) {
 // A public community accepts events from senders other than their authors, but not in a channel.
 func testFileInReplayedMessage(f *fileFixture) {
 	d, _ := f.share()
+	f.upload("alice", 1) // keeps the file when the channel is erased
 	captured := chatIn(f.alice, "secret", nostrtest.Content(d.URL))
 	f.command(f.alice, nostr.KindDeleteChannel, "secret")
 	f.cluster.EraseChannel(f, f.host, "secret")

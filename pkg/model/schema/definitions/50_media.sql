@@ -128,6 +128,43 @@ $$;
 REVOKE ALL ON FUNCTION media.erase_blob FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION media.erase_blob TO apiary_ingest;
 
+-- Keeps uploads.repeated_at, also for the previous release.
+CREATE OR REPLACE FUNCTION media.upload_repeated() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    NEW.repeated_at := clock_timestamp();
+    RETURN NEW;
+END
+$$;
+REVOKE ALL ON FUNCTION media.upload_repeated FROM PUBLIC;
+
+CREATE OR REPLACE TRIGGER repeated BEFORE UPDATE OF signed_at ON media.uploads FOR EACH ROW
+WHEN (current_setting('apiary.restoring', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION media.upload_repeated();
+
+-- Reports whether a key has an upload that it has not repeated since shared_at, the time of its event that the
+-- trash is erasing. The upload then counts as older than all events, so the order in which the trash erases
+-- them does not matter. Only signed_at shows a repetition from before migration 411. It can be a minute ahead.
+CREATE OR REPLACE FUNCTION media.settle_upload(community bigint, hash bytea, uploader bytea, shared_at timestamptz)
+RETURNS boolean LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    PERFORM media.lock_community(community);
+    UPDATE media.uploads SET repeated_at = '-infinity'
+    WHERE community_id = community AND sha256 = hash AND pubkey = uploader
+        AND coalesce(repeated_at <= shared_at,
+            uploaded_at <= shared_at AND signed_at <= extract(epoch FROM shared_at) + 60);
+    RETURN FOUND;
+END
+$$;
+REVOKE ALL ON FUNCTION media.settle_upload FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION media.settle_upload TO apiary_ingest;
+
+-- Deletes an upload that media.settle_upload has accepted in this transaction, which holds its lock.
+CREATE OR REPLACE FUNCTION media.erase_upload(community bigint, hash bytea, uploader bytea) RETURNS boolean
+LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    DELETE FROM media.uploads WHERE community_id = community AND sha256 = hash AND pubkey = uploader RETURNING true
+$$;
+REVOKE ALL ON FUNCTION media.erase_upload FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION media.erase_upload TO apiary_ingest;
+
 -- Deletes a blob unless it was uploaded again after last_upload, and returns whether it did.
 CREATE OR REPLACE FUNCTION media.expire_blob(community bigint, hash bytea, last_upload bigint) RETURNS boolean
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$

@@ -110,7 +110,9 @@ func TestTrash_ErasesEarlyOnlyWhatItHolds(t *testing.T) {
 		require.Empty(t, f.restore(item.Type, item.ID))
 	}
 	for _, item := range items {
-		require.Equal(t, fault.NotFound, fault.ReasonOf(f.erase(item)), item)
+		if item.Type != api.TrashFile {
+			require.Equal(t, fault.NotFound, fault.ReasonOf(f.erase(item)), item)
+		}
 	}
 	require.True(t, f.isLive(f.message))
 	require.True(t, f.hasLiveFile())

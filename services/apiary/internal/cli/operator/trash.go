@@ -14,7 +14,7 @@ import (
 type trashCmd struct {
 	List    trashListCmd    `cmd:"" help:"List what was deleted and can be restored, the latest first."`
 	Restore trashRestoreCmd `cmd:"" help:"Restore one item, or all that --by and --since select."`
-	Erase   trashEraseCmd   `cmd:"" help:"Permanently erase one item now, instead of after 30 days."`
+	Erase   trashEraseCmd   `cmd:"" help:"Permanently erase one item now, instead of after 30 days. A file need not be in the trash, and stays blocked."`
 }
 
 // trashFlags select items in a community's trash.
@@ -112,8 +112,12 @@ type trashEraseCmd struct {
 
 func (c *trashEraseCmd) Run(ctx context.Context, env command.Env) error {
 	in := api.TrashRequest{CommunityRef: c.Host.ref(), TrashRef: api.TrashRef{Type: c.Type, ID: c.ID}}
-	if _, err := Call(ctx, c, "erase "+string(c.Type)+" "+c.ID, api.EraseTrash, in); err != nil {
+	out, err := Call(ctx, c, "erase "+string(c.Type)+" "+c.ID, api.EraseTrash, in)
+	if err != nil {
 		return err
+	}
+	if out.Warning != "" {
+		env.Notef("warning: %s", out.Warning)
 	}
 	return env.Print(in, "erased %s %s", c.Type, c.ID)
 }

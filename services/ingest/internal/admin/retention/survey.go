@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 )
 
 // ReadPage is the number of rows per query.
@@ -65,9 +66,7 @@ var sqlHorizon = stmt.Query1[tenant.ID, int64](`SELECT seq FROM commitlog.heads 
 // settings, and the events after position $2. The settings contain no zero byte, so they unpack to
 // themselves.
 var sqlNewReferences = stmt.Query2[tenant.ID, int64, commitlog.JSON](`
-SELECT convert_to(icon || ' ' || description, 'UTF8') FROM ingest.communities WHERE id = $1
-UNION ALL SELECT convert_to(concat_ws(' ', picture, banner, about, topic, purpose), 'UTF8')
-    FROM ingest.channels WHERE community_id = $1 AND public.whole_community(community_id)
+SELECT convert_to(setting, 'UTF8') FROM (`+events.FileSettings+`) AS s
 UNION ALL SELECT body FROM ingest.events WHERE community_id = $1 AND seq > $2`, stmt.Uses("events_pkey"),
 	stmt.ScansCommunity("channels"))
 

@@ -60,6 +60,7 @@ ORDER BY p.position DESC LIMIT $3`, usesItems, scansItems)
 
 // dueItems ends a query for the items of community c that were deleted before $1. The period starts again when a
 // legal hold ends. A huddle's chat waits for its channel, whose restore may not have reached it yet.
+// Restoring an archive also sets hold_changed_at, so that the period starts again.
 var dueItems = `FROM ` + itemsOf("c.id") + ` AS i
     WHERE NOT c.legal_hold AND greatest(i.deleted_at, c.hold_changed_at) < $1
         AND NOT public.is_backdated(greatest(i.deleted_at, c.hold_changed_at), $1)

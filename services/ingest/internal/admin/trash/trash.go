@@ -34,6 +34,9 @@ var (
 
 	sqlRestoreFile = stmt.Query2[tenant.ID, []byte, bool](`SELECT media.restore_blob($1, $2)`)
 	sqlEraseFile   = stmt.Query2[tenant.ID, []byte, bool](`SELECT media.erase_blob($1, $2)`)
+	sqlBlockFile   = stmt.Exec3[tenant.ID, []byte, nostr.PubKey](`SELECT media.block_blob($1, $2, $3)`)
+
+	sqlPosition = stmt.Query2[tenant.ID, nostr.ID, int64](`SELECT seq FROM ingest.events_by_id($1, $2)`)
 
 	sqlMessage = stmt.Query2[tenant.ID, nostr.ID, commitlog.JSON](`
 SELECT e.body FROM ingest.events_by_id($1, $2) AS e CROSS JOIN ingest.banned_events_by_id($1, $2) AS b
@@ -51,6 +54,7 @@ WHERE i.channel_id IS NOT NULL
 var (
 	errNotFound = fault.New(fault.NotFound, "the trash has no such item; it may have been restored or erased")
 	errType     = fault.New(fault.Invalid, "type must be channel, message, file or repository")
+	errHash     = fault.New(fault.Invalid, "a file's ID must be its SHA-256, in 64 hex digits")
 	errHeld     = fault.New(fault.Restricted,
 		"the community is under a legal hold, so nothing can be erased until the operator turns legal_hold off")
 )
@@ -79,13 +83,36 @@ func (s *Server) Restore(ctx context.Context, c httpapi.Caller, in api.TrashRequ
 }
 
 // Erase implements api.EraseTrash.
-func (s *Server) Erase(ctx context.Context, c httpapi.Caller, in api.TrashRequest) (api.Empty, error) {
-	return api.Empty{}, s.modify(ctx, c, in, func(tx *txn.Tx) error {
+func (s *Server) Erase(ctx context.Context, c httpapi.Caller, in api.TrashRequest) (out api.TrashErased, err error) {
+	err = s.modify(ctx, c, in, func(tx *txn.Tx) (err error) {
 		if held, err := sqlUnderHold(tx.Community).One(ctx, tx.Conn); err != nil || held {
 			return cmp.Or[error](err, errHeld)
 		}
-		return erase(ctx, tx, in.TrashRef)
+		if in.Type != api.TrashFile {
+			return erase(ctx, tx, in.TrashRef)
+		}
+		out.Warning, err = blockAndErase(ctx, tx, in.TrashRef)
+		return err
 	})
+	return out, err
+}
+
+// blockAndErase erases any file. It also blocks one that has already gone with its message, because its
+// uploader could send it again.
+func blockAndErase(ctx context.Context, tx *txn.Tx, file api.TrashRef) (warning string, err error) {
+	hash, err := blossom.ParseHash(file.ID)
+	if err != nil {
+		return "", errHash
+	}
+	if err := tx.Run(ctx, "block file", sqlBlockFile(tx.Community, hash[:], tx.Actor)); err != nil {
+		return "", err
+	}
+	tx.Audit(audit.BlobBlocked, auditObject(file))
+	if err := erase(ctx, tx, file); !errors.Is(err, pgx.ErrNoRows) {
+		return "", err
+	}
+	return "the hash is now blocked, but no stored file had it; unless the file was already erased with its " +
+		"message, use the hash in the file's URL", nil
 }
 
 // modify runs fn under the community lock. fn returns pgx.ErrNoRows for an item that is not in the trash.
@@ -136,17 +163,26 @@ func erase(ctx context.Context, tx *txn.Tx, item api.TrashRef) error {
 	case api.TrashChannel:
 		return channel.Erase(ctx, tx, item.ID, repos.EraseWithChannel)
 	case api.TrashMessage:
-		ev, err := readMessage(ctx, tx, item.ID)
-		if err == nil {
-			tx.Erase(ev)
-		}
-		return err
+		return eraseMessage(ctx, tx, item.ID)
 	case api.TrashFile:
 		return changeFile(ctx, tx, sqlEraseFile, item.ID)
 	case api.TrashRepository:
 		return repos.Erase(ctx, tx, item.ID)
 	}
 	return errType
+}
+
+func eraseMessage(ctx context.Context, tx *txn.Tx, id string) error {
+	ev, err := readMessage(ctx, tx, id)
+	if err != nil {
+		return err
+	}
+	seq, err := sqlPosition(tx.Community, ev.ID).One(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("find hidden event: %w", err)
+	}
+	tx.Erase(ev)
+	return tx.Run(ctx, "erase uploads", events.EraseUploads(tx.Community, []int64{seq}))
 }
 
 func auditObject(item api.TrashRef) audit.Object {
@@ -186,7 +222,7 @@ func readMessage(ctx context.Context, tx *txn.Tx, text string) (*nostr.Event, er
 func changeFile(ctx context.Context, tx *txn.Tx, change func(tenant.ID, []byte) *stmt.Rows[bool], text string) error {
 	hash, err := blossom.ParseHash(text)
 	if err != nil {
-		return fault.New(fault.Invalid, "a file's ID must be its SHA-256, in 64 hex digits")
+		return errHash
 	}
 	if found, err := change(tx.Community, hash[:]).One(ctx, tx.Conn); err != nil || !found {
 		return fmt.Errorf("change hidden file: %w", cmp.Or(err, pgx.ErrNoRows))

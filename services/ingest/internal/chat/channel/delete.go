@@ -38,7 +38,8 @@ UPDATE ingest.events SET expires_at = `+access.EraseNow+`
 WHERE community_id = $1 AND channel_id = $2 AND nullif(kind, 9) = 9008`,
 	stmt.Uses("events_channel_kind"))
 
-// sqlDropChannel leaves the channel's events to Store.SweepDeleted. If $3 is true, they are due at once.
+// sqlDropChannel leaves the channel's events to Store.SweepDeleted. If $3 is true, they are due at once,
+// and the row is events.ErasedByTrash.
 var sqlDropChannel = stmt.Exec3[tenant.ID, int64, bool](`
 WITH deleted AS (
     DELETE FROM ingest.channels WHERE community_id = $1 AND id = $2

@@ -83,10 +83,16 @@ type deletedChannel struct {
 	ID, Ord   int64
 }
 
+type deletedChannelRow struct {
+	deletedChannel
+	FromTrash bool
+}
+
 // sqlDeletedChannels returns the oldest channel of each of $2 random communities.
-var sqlDeletedChannels = stmt.Query2[clock.Time, int, deletedChannel](`
+var sqlDeletedChannels = stmt.Query2[clock.Time, int, deletedChannelRow](`
 SELECT * FROM (
-    SELECT DISTINCT ON (community_id + 0) community_id AS community, channel_id AS id, sweep_ord AS ord
+    SELECT DISTINCT ON (community_id + 0) community_id AS community, channel_id AS id, sweep_ord AS ord,
+        `+events.ErasedByTrash+` AS from_trash
     FROM ingest.deleted_channels WHERE deleted_at < $1 ORDER BY community_id + 0, deleted_at
 ) AS oldest ORDER BY random() LIMIT $2`, stmt.Uses("deleted_channels_time"),
 	stmt.CrossesCommunities("deleted_channels"))
@@ -251,7 +257,7 @@ func (s *Store) SweepDeleted(ctx context.Context, before clock.Time, limit int) 
 	return removed, nil
 }
 
-func (s *Store) sweep(ctx context.Context, ch deletedChannel, limit int) (int, error) {
+func (s *Store) sweep(ctx context.Context, ch deletedChannelRow, limit int) (int, error) {
 	removed, err := s.sweepEvents(ctx, ch, limit)
 	if err == nil && removed < limit {
 		var positions int
@@ -264,16 +270,21 @@ func (s *Store) sweep(ctx context.Context, ch deletedChannel, limit int) (int, e
 	return removed, err
 }
 
-func (s *Store) sweepEvents(ctx context.Context, ch deletedChannel, limit int) (int, error) {
+func (s *Store) sweepEvents(ctx context.Context, ch deletedChannelRow, limit int) (int, error) {
 	if ch.Ord < 0 {
 		return 0, nil
 	}
-	page, err := sqlChannelEvents(channelEventsArgs{deletedChannel: ch, Limit: limit}).All(ctx, s.db.Pool)
+	args := channelEventsArgs{deletedChannel: ch.deletedChannel, Limit: limit}
+	page, err := sqlChannelEvents(args).All(ctx, s.db.Pool)
 	if err != nil {
 		return 0, fmt.Errorf("find events: %w", err)
 	}
 	positions, next := events.NextPage(page, limit)
-	advance := sqlAdvanceSweep(advanceSweepArgs{deletedChannel: ch, Next: next})
-	_, err = s.db.EraseAt(ctx, ch.Community, positions, advance)
+	advance := sqlAdvanceSweep(advanceSweepArgs{deletedChannel: ch.deletedChannel, Next: next})
+	var before []stmt.Command
+	if ch.FromTrash {
+		before = append(before, events.EraseUploads(ch.Community, positions))
+	}
+	_, err = s.db.EraseAt(ctx, ch.Community, positions, advance, before...)
 	return len(positions), err
 }
