@@ -236,18 +236,6 @@ DELETE FROM ingest.communities`)
 	require.Equal(t, 1, source.number(`count(*) FROM media.blobs`))
 }
 
-// watchedStore calls onOpen before it opens an object.
-type watchedStore struct {
-	objstore.Store
-
-	onOpen func()
-}
-
-func (s watchedStore) Open(ctx context.Context, key string) (objstore.Object, error) {
-	s.onOpen()
-	return s.Store.Open(ctx, key)
-}
-
 func TestBackupAndMove_CopyObjectsWithoutASnapshot(t *testing.T) {
 	source := newSource(t)
 	opened := 0
