@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"errors"
+	"strings"
+	"time"
+)
 
 // The trash holds what people have deleted of other people's work, for TrashPeriod.
 var (
@@ -35,6 +39,14 @@ const (
 type TrashRef struct {
 	Type TrashType `json:"type"`
 	ID   string    `json:"id"`
+}
+
+// Validate refuses an ID that Postgres cannot compare.
+func (r *TrashRef) Validate() error {
+	if strings.ContainsRune(r.ID, 0) {
+		return errors.New("id must not contain NUL; copy it from the list of the trash")
+	}
+	return nil
 }
 
 // TrashItem describes an item without its content.

@@ -31,3 +31,17 @@ func TestServe_HelpListsAtMost40Flags(t *testing.T) {
 	require.Contains(t, strings.Join(flags, ""), "--gateway.listen")
 	require.LessOrEqual(t, len(flags), 40, "%q", flags)
 }
+
+func TestParse_SaysThatAFlagFollowsItsCommand(t *testing.T) {
+	parse := func(args string) error {
+		opts := config.Options{Environ: []string{}}
+		_, err := config.Parse("apiary", cli.New([]string{"apiary"}, nil), strings.Fields(args), opts)
+		return err
+	}
+	for _, args := range []string{"client --relay ws://a send general hi", "--relay=ws://a client send general hi"} {
+		require.ErrorContains(t, parse(args), "--relay must follow the command")
+	}
+	require.ErrorContains(t, parse("client --relax ws://a send general hi"), "unknown flag --relax")
+	require.ErrorContains(t, parse("version --relay ws://a"), "unknown flag --relay")
+	require.NoError(t, parse("client send --relay ws://a general hi"))
+}

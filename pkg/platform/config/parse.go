@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -187,7 +188,22 @@ func (l *Loaded) explain(name string, err error) error {
 		}
 		return l.Check()
 	}
-	return &UsageError{Command: strings.TrimSpace(name + " " + l.Command()), cause: l.withSource(err)}
+	command := strings.TrimSpace(name + " " + l.Command())
+	if flag := l.earlyFlag(err); flag != "" {
+		err = fmt.Errorf(`%s must follow the command, as in "%s COMMAND %[1]s"`, flag, command)
+	}
+	return &UsageError{Command: command, cause: l.withSource(err)}
+}
+
+// earlyFlag returns the flag that err calls unknown, if a subcommand has it.
+func (l *Loaded) earlyFlag(err error) (flag string) {
+	message, _, _ := strings.Cut(err.Error(), ",") // a suggestion can follow
+	eachFlag(cmp.Or(l.ctx.Selected(), l.ctx.Model.Node), func(f *kong.Flag) {
+		if message == "unknown flag --"+f.Name {
+			flag = "--" + f.Name
+		}
+	})
+	return flag
 }
 
 // isValidationError reports whether err came from a Validate method.

@@ -2,18 +2,21 @@ package httpapi
 
 import (
 	"bytes"
+	"encoding"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"reflect"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 )
 
@@ -86,7 +89,8 @@ func decodeJSON(body []byte, v any) error {
 		return fault.New(fault.Invalid, "unexpected data after the JSON object")
 	}
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fault.Wrap(fault.Invalid, jsonPath(e.Field)+" has the wrong type or is out of range", err)
+		message := jsonPath(e.Field) + " has the wrong type or is out of range; send " + jsonType(e.Type)
+		return fault.Wrap(fault.Invalid, message, err)
 	}
 	// encoding/json has no error type for unknown fields.
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
@@ -95,7 +99,49 @@ func decodeJSON(body []byte, v any) error {
 		}
 		return Reject(errcode.UnknownParameter, "unknown field "+name)
 	}
-	return fault.Wrap(fault.Invalid, "the body must be a JSON object", err)
+	return fault.Wrap(fault.Invalid, explainJSON(body, v), err)
+}
+
+// explainJSON says why body does not decode into v. encoding/json does not name the field whose own decoder has
+// failed, so explainJSON decodes each field alone.
+func explainJSON(body []byte, v any) string {
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal(body, &members); err != nil {
+		return "the body is not valid JSON: " + err.Error()
+	}
+	for _, field := range reflect.VisibleFields(reflect.TypeOf(v).Elem()) {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if members[name] == nil {
+			continue
+		}
+		err := json.Unmarshal(members[name], reflect.New(field.Type).Interface())
+		if errors.Is(err, nostr.ErrBadHex) {
+			return name + " is invalid: expected 64 lowercase hex digits"
+		}
+		if err != nil {
+			return fmt.Sprintf("%s is invalid: %.200s", name, err)
+		}
+	}
+	return "a field is invalid; send each field once, with its name in lowercase"
+}
+
+// jsonType describes the JSON values that decode into t.
+func jsonType(t reflect.Type) string {
+	switch zero := reflect.Zero(t); {
+	case t.Kind() == reflect.Pointer:
+		return jsonType(t.Elem())
+	case t.Kind() == reflect.String, t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
+		return "a string"
+	case t.Kind() == reflect.Bool:
+		return "true or false"
+	case zero.CanInt(), zero.CanUint():
+		return "an integer"
+	case zero.CanFloat():
+		return "a number"
+	case t.Kind() == reflect.Slice:
+		return "an array"
+	}
+	return "an object"
 }
 
 // jsonPath removes the names of embedded Go structs, which are capitalized, from the start of a path.

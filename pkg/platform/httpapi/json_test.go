@@ -9,12 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 )
 
 func TestDecode_RequiresOneObjectWithKnownFields(t *testing.T) {
 	type options struct {
-		MaxUses *uint32 `json:"max_uses"`
+		MaxUses *uint32    `json:"max_uses"`
+		IDs     []nostr.ID `json:"ids"`
 	}
 	for body, want := range map[string]string{
 		`{}`:                                    "",
@@ -22,13 +24,15 @@ func TestDecode_RequiresOneObjectWithKnownFields(t *testing.T) {
 		`{"max_use":3}`:                         `unknown field "max_use"`,
 		`{"max_uses":3,"ttl":5}`:                `unknown field "ttl"`,
 		`{"` + strings.Repeat("x", 99) + `":1}`: `unknown field with a long name`,
-		`{"max_uses":"3"}`:                      `max_uses has the wrong type or is out of range`,
-		`{"max_uses":-1}`:                       `max_uses has the wrong type or is out of range`,
+		`{"max_uses":"3"}`:                      `max_uses has the wrong type or is out of range; send an integer`,
+		`{"max_uses":-1}`:                       `max_uses has the wrong type or is out of range; send an integer`,
 		`{"max_uses":3}{"max_uses":4}`:          `unexpected data after the JSON object`,
 		`{"max_uses":3} x`:                      `unexpected data after the JSON object`,
 		`null`:                                  `the body must be a JSON object`,
 		`[]`:                                    `the body must be a JSON object`,
-		`{"max_uses":`:                          `the body must be a JSON object`,
+		`{"max_uses":`:                          `the body is not valid JSON: unexpected end of JSON input`,
+		`{"max_uses":3,"ids":["ab"]}`:           `ids is invalid: expected 64 lowercase hex digits`,
+		`{"ids":[7]}`:                           `ids has the wrong type or is out of range; send a string`,
 		``:                                      `the body must be a JSON object`,
 	} {
 		err := decodeJSON([]byte(body), &options{})
