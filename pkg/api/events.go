@@ -6,9 +6,9 @@ import "github.com/apiary-relay/apiary/pkg/nostr"
 var (
 	// PublishEvent publishes an event. A rejection is an error with the text of the OK message, except
 	// that a conflict, such as a repeated reaction, gets status 200.
-	PublishEvent = define[RawEvent, Published](Route{
+	PublishEvent = define[Verbatim[Submission], Published](Route{
 		Pattern: "POST /events", Service: Gateway, Caller: Publisher, Scopes: []string{ScopeMessagesWrite},
-		MaxBody: FrameLimit,
+		MaxBody: FrameLimit, AcceptsIdempotencyKey: true,
 	})
 	// QueryEvents returns stored events. Plain filters run together, as in a REQ. The results of each
 	// filter with extensions follow, in order.
@@ -42,6 +42,19 @@ type Event struct {
 	Tags      [][]string `json:"tags"`
 	Content   string     `json:"content"`
 	Sig       nostr.Sig  `json:"sig"`
+}
+
+// Submission is the form of an event to publish. With a bearer token, it needs only kind, tags and content. Any
+// other caller must send all fields.
+type Submission struct {
+	ID     nostr.ID     `json:"id,omitzero"`
+	PubKey nostr.PubKey `json:"pubkey,omitzero"`
+	// CreatedAt is in Unix seconds. The relay dates a bearer token's message if it has none, or has an Idempotency-Key.
+	CreatedAt int64      `json:"created_at,omitempty"`
+	Kind      nostr.Kind `json:"kind"`
+	Tags      [][]string `json:"tags"`
+	Content   string     `json:"content"`
+	Sig       nostr.Sig  `json:"sig,omitzero"`
 }
 
 // RawEvent is the JSON of a signed event.

@@ -133,7 +133,7 @@ type FileExportChunk struct {
 	// File is absent after the last file.
 	File *ExportedFile `json:"file,omitempty"`
 	// Data starts at the query's offset, and is in base64.
-	Data []byte `json:"data"`
+	Data []byte `json:"data,omitempty"`
 }
 
 // ExportedFile describes an upload.

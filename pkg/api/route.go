@@ -95,6 +95,8 @@ type Route struct {
 	RateLimit RateLimit
 	// ReadOnly marks a POST that changes nothing, so that clients may repeat it.
 	ReadOnly bool
+	// AcceptsIdempotencyKey is set if the route honors IdempotencyKeyHeader.
+	AcceptsIdempotencyKey bool
 	// AlsoOperator makes a member's route available to operators too, on their hosts.
 	AlsoOperator bool
 	// Timeout, if set, replaces the service's deadline for the handler.

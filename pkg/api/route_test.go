@@ -34,6 +34,8 @@ func TestRoutes_AreConsistent(t *testing.T) {
 				return
 			}
 			require.Equal(t, route.HasBody(), route.MaxBody != 0, "an operation has MaxBody if it has a body")
+			_, verbatim := route.In.MethodByName("Form")
+			require.True(t, verbatim || route.In.Kind() == reflect.Struct, "the decoder's errors name a struct's fields")
 			var wildcards, inPath []string
 			for _, match := range wildcard.FindAllStringSubmatch(route.Path(), -1) {
 				wildcards = append(wildcards, match[1])
@@ -101,7 +103,7 @@ func TestEncode_SeparatesPathQueryAndBody(t *testing.T) {
 	require.Equal(t, "/audit/entries?action=a%26b&to=0", audit.Path, "only a pointer sends a zero")
 	require.Nil(t, audit.Body)
 
-	event, err := PublishEvent.Route.Encode(RawEvent(`{ "content": "<" }`))
+	event, err := PublishEvent.Route.Encode(Verbatim[Submission](`{ "content": "<" }`))
 	require.NoError(t, err)
 	require.Equal(t, []byte(`{ "content": "<" }`), event.Body) //nolint:testifylint // the exact bytes matter
 

@@ -36,7 +36,7 @@ var allowances = map[string]allowance{
 		writes: []nostr.Kind{
 			nostr.KindChat, nostr.KindForumPost, nostr.KindForumComment, nostr.KindReaction, nostr.KindCanvas,
 		},
-		tags: []string{"h", "e", "p", "k", "imeta", "previous", nostr.RevisionTag},
+		tags: []string{"h", "e", "p", "k", "imeta", "previous", "nonce", nostr.RevisionTag},
 	},
 	// An agent has its own key, so it edits only its own words.
 	ScopeTurn: {

@@ -26,10 +26,12 @@ var (
 	// PostWebhook posts a message. The secret, or a signature with it, is in a header.
 	PostWebhook = defineRaw[Stream, Stream](Route{
 		Pattern: "POST /webhooks/{id}", Service: Workflow, Caller: SecretHolder, Produces: "text/plain",
+		Consumes: "application/json", AcceptsIdempotencyKey: true,
 	})
 	// PostWebhookWithSecret posts a message with the secret in the URL, as for Slack.
 	PostWebhookWithSecret = defineRaw[Stream, Stream](Route{
 		Pattern: "POST /webhooks/{id}/{secret}", Service: Workflow, Caller: SecretHolder, Produces: "text/plain",
+		Consumes: "application/json", AcceptsIdempotencyKey: true,
 	})
 )
 

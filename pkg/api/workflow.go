@@ -46,6 +46,7 @@ var (
 	// X-Webhook-Secret or in the parameter secret.
 	TriggerWorkflow = defineRaw[Stream, Triggered](Route{
 		Pattern: "POST /hooks/{id}", Service: Workflow, Caller: SecretHolder, Status: http.StatusAccepted,
+		Consumes: "application/json",
 	})
 )
 

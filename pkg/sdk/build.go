@@ -1,13 +1,16 @@
 package sdk
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
 // NewMessage builds a channel message (kind 9).
@@ -39,6 +42,11 @@ func Attach(event *nostr.Event, d blossom.Descriptor, filename string) {
 	event.Content += d.URL
 }
 
+// IsBlank reports whether event is a channel message without text or attachments.
+func IsBlank(event *nostr.Event) bool {
+	return kind.IsMessage(event.Kind) && strings.TrimSpace(event.Content) == "" && event.Tags.Count("imeta") == 0
+}
+
 // Typing builds a typing indicator for the channel or thread of an unsent message. Repeat it every
 // few seconds.
 func Typing(draft *nostr.Event) *nostr.Event {
@@ -48,22 +56,29 @@ func Typing(draft *nostr.Event) *nostr.Event {
 // Parent returns the ID of the event that a reply responds to, or zero for any other event.
 func Parent(event *nostr.Event) nostr.ID { return markedID(event, "reply") }
 
-// Reply builds a reply in the same channel and thread as its parent (NIP-10).
+// threadRoot returns the root that a message's tags name, or its own ID if it is no reply.
+func threadRoot(message *nostr.Event) nostr.ID {
+	if Parent(message).IsZero() {
+		return message.ID
+	}
+	return cmp.Or(markedID(message, "root"), Parent(message))
+}
+
+// Reply builds a reply in the thread of a message, and mentions that message's author. In a channel, it answers the
+// thread's root. Another client's nested reply need not name the root, which [Client.ReplyTarget] then finds.
+// Outside channels, it tags both the root and the parent (NIP-10).
 func Reply(to *nostr.Event, text string) *nostr.Event {
-	reply := &nostr.Event{Kind: nostr.KindText, Tags: channelTags(to), Content: text}
-	switch {
-	case to.Kind == nostr.KindForumPost || to.Kind == nostr.KindForumComment:
+	reply := &nostr.Event{Kind: nostr.KindChat, Tags: channelTags(to), Content: text}
+	if to.Kind == nostr.KindForumPost || to.Kind == nostr.KindForumComment {
 		reply.Kind = nostr.KindForumComment
-	case len(reply.Tags) > 0:
-		reply.Kind = nostr.KindChat
 	}
-	parent := to.ID.String()
-	if root, ok := markedEventID(to.Tags, "root"); ok {
-		reply.Tags = append(reply.Tags, nostr.Tag{"e", root, "", "root"})
-	} else if _, isReply := markedEventID(to.Tags, "reply"); !isReply {
-		reply.Tags = append(reply.Tags, nostr.Tag{"e", parent, "", "root"})
+	if len(reply.Tags) > 0 {
+		reply.Tags = append(reply.Tags, nostr.ReplyTag(threadRoot(to).String()))
+	} else {
+		root := cmp.Or(markedID(to, "root"), threadRoot(to))
+		reply.Kind = nostr.KindText
+		reply.Tags = nostr.Tags{{"e", root.String(), "", "root"}, {"e", to.ID.String(), "", "reply"}}
 	}
-	reply.Tags = append(reply.Tags, nostr.Tag{"e", parent, "", "reply"})
 	if author := Author(to); !author.IsZero() {
 		reply.Tags = append(reply.Tags, nostr.Tag{"p", author.String()})
 	}

@@ -8,40 +8,37 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-func TestReply_TagsRootAndParent(t *testing.T) {
-	note := &nostr.Event{ID: nostr.ID{1}, PubKey: nostr.PubKey{7}, Kind: nostr.KindText}
-	root := &nostr.Event{ID: nostr.ID{1}, PubKey: nostr.PubKey{7}, Kind: nostr.KindChat, Tags: nostr.Tags{{"h", "den"}}}
-	first := Reply(root, "first")
-	first.ID, first.PubKey = nostr.ID{2}, nostr.PubKey{8}
-	bare := &nostr.Event{
-		ID: nostr.ID{4}, PubKey: nostr.PubKey{9}, Kind: nostr.KindForumComment,
-		Tags: nostr.Tags{{"h", "den"}, {"e", "x", "", "reply"}},
-	}
-	one, two, four := root.ID.String(), first.ID.String(), bare.ID.String()
+func TestReply_AnswersTheRootInAChannel(t *testing.T) {
+	own := nostr.ID{1}
+	author := nostr.PubKey{7}
+	root := nostr.ID{2}.String()
+	other := nostr.ID{3}.String()
 	for _, c := range []struct {
-		to   *nostr.Event
-		kind nostr.Kind
 		tags nostr.Tags
+		want string
 	}{
-		{note, nostr.KindText, nostr.Tags{{"e", one, "", "root"}, {"e", one, "", "reply"}, {"p", note.PubKey.String()}}},
-		{
-			root, nostr.KindChat, nostr.Tags{
-				{"h", "den"}, {"e", one, "", "root"}, {"e", one, "", "reply"}, {"p", root.PubKey.String()},
-			},
-		},
-		{
-			first, nostr.KindChat, nostr.Tags{
-				{"h", "den"}, {"e", one, "", "root"}, {"e", two, "", "reply"}, {"p", first.PubKey.String()},
-			},
-		},
-		// The root is unknown because the parent does not name it.
-		{bare, nostr.KindForumComment, nostr.Tags{{"h", "den"}, {"e", four, "", "reply"}, {"p", bare.PubKey.String()}}},
+		{nil, own.String()},
+		{nostr.Tags{{"e", root, "", "root"}}, own.String()}, // the relay does not take this for a reply
+		{nostr.Tags{{"e", root, "", "reply"}}, root},
+		{nostr.Tags{{"e", root, "", "root"}, {"e", other, "", "reply"}}, root},
 	} {
-		reply := Reply(c.to, "text")
-		require.Equal(t, c.kind, reply.Kind)
-		require.Equal(t, c.tags, reply.Tags)
-		require.Equal(t, "text", reply.Content)
+		for _, k := range []nostr.Kind{nostr.KindChat, nostr.KindForumComment} {
+			to := &nostr.Event{ID: own, PubKey: author, Kind: k, Tags: append(nostr.Tags{{"h", "den"}}, c.tags...)}
+			require.Equal(t, &nostr.Event{
+				Kind: k, Content: "text", Tags: nostr.Tags{{"h", "den"}, {"e", c.want, "", "reply"}, {"p", author.String()}},
+			}, Reply(to, "text"))
+		}
 	}
+}
+
+func TestReply_TagsRootAndParentOfANote(t *testing.T) {
+	note := &nostr.Event{ID: nostr.ID{1}, Kind: nostr.KindText}
+	root := nostr.Tag{"e", note.ID.String(), "", "root"}
+	first := Reply(note, "first")
+	first.ID = nostr.ID{2}
+	require.Equal(t, nostr.KindText, first.Kind)
+	require.Equal(t, nostr.Tags{root, {"e", note.ID.String(), "", "reply"}}, first.Tags)
+	require.Equal(t, nostr.Tags{root, {"e", first.ID.String(), "", "reply"}}, Reply(first, "second").Tags)
 }
 
 func TestBuilders_ReferenceTarget(t *testing.T) {

@@ -27,7 +27,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -61,6 +63,9 @@ type Client struct {
 	http    *client.HTTPClient
 	reached atomic.Bool // the relay has responded at least once
 	closed  atomic.Bool
+
+	orderLock     sync.Mutex
+	lastMessageAt int64 // the created_at of the latest message; guarded by orderLock
 
 	connLock chan struct{} // guards conn; a channel so that waiting for a dial can be canceled
 	conn     *client.Client
@@ -167,14 +172,21 @@ func (r Receipt) Response(result any) bool {
 
 // Sign signs event in place, setting a zero CreatedAt to the current time. A Client that has a credential
 // instead of a key sets only the author and the ID.
+//
+// A channel message without a CreatedAt also gets a nonce, so that equal text is not a duplicate. It is dated up
+// to [nostr.MaxMessageLead] seconds ahead, so that a short burst keeps its order.
 func (c *Client) Sign(event *nostr.Event) error {
+	if event.CreatedAt == 0 && kind.IsMessage(event.Kind) {
+		event.CreatedAt = c.nextMessageTime()
+		event.Tags = append(slices.Clip(event.Tags), nostr.NonceTag())
+	}
 	event.CreatedAt = cmp.Or(event.CreatedAt, time.Now().Unix())
 	return c.cfg.Sign(event)
 }
 
 // Publish signs event, unless it is already signed, and waits until the relay accepts it. The relay
 // stores an event once however often it is sent, so it is safe to publish the same event again
-// after an error. For the same reason, identical events created in the same second count as one.
+// after an error. Identical events created in the same second count as one, except for channel messages.
 func (c *Client) Publish(ctx context.Context, event *nostr.Event) (Receipt, error) {
 	if event.Sig == (nostr.Sig{}) {
 		if err := c.Sign(event); err != nil {
@@ -191,7 +203,7 @@ func (c *Client) Publish(ctx context.Context, event *nostr.Event) (Receipt, erro
 	})
 	var response struct {
 		Channel string `json:"channel_id"`
-		// StoredAs is set if the relay marked the event as an assistant's, which changes its ID.
+		// StoredAs is set if the relay dated the event or marked it as an assistant's, which changes its ID.
 		StoredAs nostr.ID `json:"stored_as"`
 	}
 	response.Channel, _ = event.Channel()

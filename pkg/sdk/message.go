@@ -104,18 +104,49 @@ func (c *Client) Thread(ctx context.Context, id nostr.ID, page Page) (Messages, 
 	return c.read(ctx, thread, page)
 }
 
-// ReplyTarget returns the event to pass to [Reply], or ErrNotFound. For the deleted root of a thread, the event
-// has only the ID, the channel and the kind of the replies.
+// ReplyTarget returns the event to pass to [Reply], or ErrNotFound. Its e tag names the thread's root, so it
+// can differ from the stored event. For the deleted root of a thread, the event has only the ID, the channel and
+// the kind of the replies.
 func (c *Client) ReplyTarget(ctx context.Context, id nostr.ID) (*nostr.Event, error) {
 	message, err := c.Event(ctx, id)
+	if err == nil {
+		c.dateAfter(message)
+		return c.withRoot(ctx, *message.Event)
+	}
 	if !errors.Is(err, ErrNotFound) {
-		return message.Event, err
+		return nil, err
 	}
 	reply, err := c.anyReply(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	return &nostr.Event{ID: id, Kind: reply.Kind, Tags: channelTags(reply.Event)}, nil
+}
+
+// withRoot makes a reply in a channel name the root of its thread. If a deleted reply hides the root, the oldest
+// ancestor that remains takes its place.
+func (c *Client) withRoot(ctx context.Context, message nostr.Event) (*nostr.Event, error) {
+	channel, ok := message.Channel()
+	if !ok || Parent(&message).IsZero() {
+		return &message, nil
+	}
+	oldest, err := c.oldestAncestor(ctx, &message)
+	if err != nil {
+		return nil, err
+	}
+	root := threadRoot(oldest)
+	if root != oldest.ID {
+		page, err := c.Timeline(ctx, api.HistoryRequest{Timeline: api.Timeline{Channel: channel, Thread: root}, Limit: 1})
+		if err != nil && !errors.Is(err, ErrNotFound) {
+			return nil, err
+		}
+		if len(page.Messages) == 0 {
+			root = oldest.ID
+		}
+	}
+	message.Tags = slices.DeleteFunc(slices.Clone(message.Tags), func(tag nostr.Tag) bool { return tag.Key() == "e" })
+	message.Tags = append(message.Tags, nostr.ReplyTag(root.String()))
+	return &message, nil
 }
 
 // anyReply returns a message that names id as its parent or root, or ErrNotFound.

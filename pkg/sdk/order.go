@@ -2,7 +2,9 @@ package sdk
 
 import (
 	"cmp"
+	"context"
 	"slices"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
@@ -43,4 +45,36 @@ func referenceDepth(event *nostr.Event, byID map[nostr.ID]*nostr.Event) (depth i
 		depth++
 	}
 	return depth
+}
+
+func (c *Client) nextMessageTime() int64 {
+	c.orderLock.Lock()
+	defer c.orderLock.Unlock()
+	c.lastMessageAt = nostr.NextMessageTime(c.lastMessageAt, time.Now().Unix())
+	return c.lastMessageAt
+}
+
+// ResumeOrder makes the Client date its messages after those that the user has just sent. A program that runs once
+// for each message needs it to keep a burst in order. It ignores a failure, which must not stop a message.
+func (c *Client) ResumeOrder(ctx context.Context) {
+	if _, err := c.transport(ctx, false); err != nil { // the short timeout must not cancel a login
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, nostr.MaxMessageLead*time.Second) // any lead has passed by then
+	defer cancel()
+	now := time.Now().Unix()
+	recent, _ := c.Query(ctx, nostr.Filter{
+		Authors: []nostr.PubKey{c.PubKey()}, Kinds: messageKinds,
+		Since: &now, Until: new(now + nostr.MaxMessageLead), Limit: new(1),
+	})
+	for _, message := range recent {
+		c.dateAfter(message)
+	}
+}
+
+// dateAfter makes the Client date its next message after this one.
+func (c *Client) dateAfter(message Event) {
+	c.orderLock.Lock()
+	defer c.orderLock.Unlock()
+	c.lastMessageAt = max(c.lastMessageAt, message.CreatedAt)
 }

@@ -32,9 +32,9 @@ func (c *Client) AnswerTo(ctx context.Context, prompt *nostr.Event) (Event, erro
 	if !ok {
 		return Event{}, c.notFound("channel message", prompt.ID)
 	}
-	// In a conversation or a deep thread, the reply names only the asker.
+	// The reply names the asker too, which helps in a conversation, or if the prompt does not name its root.
 	for _, filter := range []nostr.Filter{
-		Tagged('e', []string{prompt.ID.String()}, messageKinds...),
+		Tagged('e', []string{threadRoot(prompt).String()}, messageKinds...),
 		Tagged('p', []string{Author(prompt).String()}, messageKinds...),
 	} {
 		filter.Tags = append(filter.Tags, nostr.TagCondition{Name: 'h', Values: []string{channel}})

@@ -1,7 +1,6 @@
 package sdk
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -66,16 +65,23 @@ func (c *Client) ThreadOf(ctx context.Context, message *nostr.Event) (api.Timeli
 	if !ok {
 		return api.Timeline{}, c.notFound("channel message", message.ID)
 	}
-	thread := api.Timeline{Channel: channel, Thread: message.ID}
+	oldest, err := c.oldestAncestor(ctx, message)
+	if err != nil {
+		return api.Timeline{}, err
+	}
+	return api.Timeline{Channel: channel, Thread: threadRoot(oldest)}, nil
+}
+
+// oldestAncestor follows a message's tags until it reaches the root of the thread, or the next message is gone.
+func (c *Client) oldestAncestor(ctx context.Context, message *nostr.Event) (*nostr.Event, error) {
 	for !Parent(message).IsZero() {
-		thread.Thread = cmp.Or(markedID(message, "root"), Parent(message)) // the root tag is optional
-		ancestor, err := c.Event(ctx, thread.Thread)
+		ancestor, err := c.Event(ctx, threadRoot(message))
 		if errors.Is(err, ErrNotFound) {
-			break // the root was deleted
+			break
 		} else if err != nil {
-			return thread, err
+			return nil, err
 		}
 		message = ancestor.Event
 	}
-	return thread, nil
+	return message, nil
 }

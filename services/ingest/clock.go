@@ -53,6 +53,7 @@ var resets = []clock.Reset{
 
 	// Other work.
 	events.RearmReminders,
+	clock.Limit("ingest.message_requests", "expires_at", api.IdempotencyWindow),
 	clock.Due("ingest.communities", "members_due_at", policy.MemberListDelay),
 	clock.Due("ingest.channels", "members_due_at", policy.MemberListDelay),
 	channel.ResetDeadlines,

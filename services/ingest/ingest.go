@@ -234,10 +234,12 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if s.handler, err = s.buildHandler(deps); err != nil {
 		return nil, err
 	}
-	s.escrow.Relay = &relayServer{service: s, key: key, commands: commands}
+	relay := &relayServer{service: s, key: key, commands: commands}
+	s.escrow.RelayKey = key
+	s.escrow.Check = relay.check
 	s.register = func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
-		ingestv1.RegisterRelayServiceServer(r, s.escrow.Relay)
+		ingestv1.RegisterRelayServiceServer(r, relay)
 		ingestv1.RegisterImportServiceServer(r, &importer.ImportServer{
 			Store: s.store, Communities: s.communities, Verifier: s.verifier, Key: key, Now: s.now,
 			OnPurgePending: s.vanished.Fire, Imported: x.imported, KeyTransfers: s.keyTransfers,

@@ -130,6 +130,7 @@ func (s *Service) jobs() []lifecycle.Job {
 			lifecycle.WhileFull(rowPage, s.prune("command IDs", pruneGrace, s.store.PruneCommands)),
 			lifecycle.WhileFull(rowPage, s.prune("invites", pruneGrace, s.members.PruneInvites)),
 			lifecycle.WhileFull(rowPage, s.prune("credentials", pruneGrace, s.credentials.Prune)),
+			lifecycle.WhileFull(rowPage, s.prune("idempotency keys", 0, s.credentials.PruneRequests)),
 			lifecycle.WhileFull(rowPage, s.prune("device logins", 0, s.oauth.PruneLogins)),
 			lifecycle.WhileFull(rowPage, s.prune("channel invites", pruneGrace, s.channels.PruneInvites)),
 			lifecycle.WhileFull(rowPage, s.sweep("agent turns", agents.Retention, s.agents.Prune)),

@@ -91,7 +91,7 @@ func (r *relayServer) prepare(it *relayItem, community tenant.ID, draft *ingestv
 	if r.key == nil {
 		return policy.NoKey
 	}
-	sub := policy.Submission{Community: community, Principal: []nostr.PubKey{r.key.PubKey()}, RelaySigned: true}
+	sub := policy.Submission{Community: community, RelaySigned: true}
 	if user := draft.GetOnBehalfOf(); len(user) == len(sub.OnBehalfOf) {
 		sub.OnBehalfOf = nostr.PubKey(user)
 		sub.Origin = origin.Origin(draft.GetOrigin())
@@ -107,13 +107,18 @@ func (r *relayServer) prepare(it *relayItem, community tenant.ID, draft *ingestv
 		return policy.Invalid(err.Error())
 	}
 	it.id = ev.ID[:]
+	it.event, v = r.check(sub, ev)
+	return v
+}
+
+// check validates an event that ingest has signed.
+func (r *relayServer) check(sub policy.Submission, ev *nostr.Event) (*policy.ValidatedEvent, policy.Verdict) {
+	sub.Principal = []nostr.PubKey{ev.PubKey}
 	sub.Raw = ev.AppendJSON(nil)
 	limits := policy.Limits{Content: r.service.cfg.MaxContentSize, Commands: r.commands}
-	if it.event, v = policy.Check(sub, ev, limits, r.service.now()); !v.Accepted() {
-		return v
+	ve, v := policy.Check(sub, ev, limits, r.service.now())
+	if v.Accepted() && len(sub.Raw) > r.service.maxEventBytes() {
+		return nil, policy.Invalid(fmt.Sprintf("event is too large (maximum %d bytes)", r.service.maxEventBytes()))
 	}
-	if len(sub.Raw) > r.service.maxEventBytes() {
-		return policy.Invalid(fmt.Sprintf("event is too large (maximum %d bytes)", r.service.maxEventBytes()))
-	}
-	return policy.Verdict{}
+	return ve, v
 }

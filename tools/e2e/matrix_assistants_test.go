@@ -39,6 +39,13 @@ var assistantRows = []row{
 			return h.can(http.MethodPost, "/api/messages", `{"channel":"id:`+sceneChannel+`","text":"`+rand.Text()+`"}`)
 		},
 	},
+	{
+		name: "publish a draft", covers: []string{"POST /events"}, needs: post | writeChannel,
+		scope: api.ScopeMessagesWrite, limitable: true, notInTurn: true, tokenOnly: true,
+		try: func(h *holder) bool {
+			return h.can(http.MethodPost, "/events", `{"kind":9,"tags":[["h","`+sceneChannel+`"]],"content":"draft"}`)
+		},
+	},
 	routeRow("POST /api/consents/check", "", `{`+matrixAuthorization+`}`, enter, ""),
 	routeRow("POST /api/consents", "", `{`+matrixAuthorization+`,"scopes":["messages:read"]}`, enter, ""),
 }

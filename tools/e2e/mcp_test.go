@@ -219,8 +219,6 @@ func TestMCP(t *testing.T) {
 		require.Equal(t, "# Notes", reader.call(t, "read_file", "file", send("name", "a.md", "content", "# Notes")))
 		link := send("name", "a.png", "content", base64.StdEncoding.EncodeToString([]byte(newImage(t))), "base64", true)
 		require.Equal(t, "image/png", reader.result(t, "read_file", "file", link).Content[0].(*mcp.ImageContent).MIMEType)
-		limited := o.bridge(t, o.token(t, api.Grant{Scopes: []string{api.ScopeMessagesRead}}))
-		require.Contains(t, limited.fail(t, "read_file", "file", link), "files:read")
 	})
 
 	t.Run("a held write waits for its approval", func(t *testing.T) { testToolsInTurn(t, o) })

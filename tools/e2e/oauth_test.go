@@ -283,8 +283,9 @@ func testAssistantMark(t *testing.T, o *office) {
 	require.NoError(t, err)
 	require.Equal(t, o.alice.PubKey(), message.Author)
 	require.Equal(t, "script", message.Assistant)
-	_, err = api.PostMessage.Call(t.Context(), script, api.MessageRequest{Channel: "private", ReplyTo: posted.ID})
-	require.ErrorIs(t, err, sdk.ErrInvalid)
+	_, err = api.PostMessage.Call(t.Context(), script,
+		api.MessageRequest{Channel: "private", Text: "x", ReplyTo: posted.ID})
+	require.ErrorContains(t, err, "is not in the channel")
 
 	// The relay's signature would make any of these believable.
 	for _, name := range []string{kind.AssistantTag, kind.NoticeTag, kind.WebhookTag, kind.WorkflowTag, kind.PromptTag} {

@@ -43,7 +43,7 @@ func sendSample(t *testing.T, c *e2e.Cluster, host, name string, route *api.Rout
 	t.Helper()
 	request := api.Request{Route: route, Path: sampleWildcards.Replace(route.Path()) + query}
 	require.NotContains(t, request.Path, "{", "add the wildcard to sampleWildcards")
-	if route.In == reflect.TypeFor[api.RawEvent]() {
+	if route == api.PublishEvent.Route || route.In == reflect.TypeFor[api.RawEvent]() {
 		request.Body = nostrtest.Raw(nostrtest.Event(t, name, nostrtest.CreatedAt(time.Now().Unix())))
 	} else if route.HasBody() {
 		request.Body = []byte(cmp.Or(sampleBodies[route], "{}"))

@@ -79,6 +79,10 @@ func testBorrowedAgentName(t *testing.T, h hosting) {
 	marked := api.Name{PubKey: impostor.PubKey, Name: "Maya Chen", Borrowed: true}.Label()
 	require.Contains(t, tools.call(t, "find_users", "name", "Maya Chen"), marked)
 	require.Contains(t, tools.call(t, "get_channel", "channel", "team-name"), marked)
+
+	session, err := api.StartSession.Call(t.Context(), d.alice.api, api.SessionRequest{Name: "laptop"})
+	require.NoError(t, err)
+	tools = h.toolsWith(session.Secret) // a token does not get send_dm
 	require.Contains(t, tools.fail(t, "send_dm", "users", []string{"Maya Chen"}, "text", "hi"), "similar name")
 }
 

@@ -80,8 +80,7 @@ func testReactionAndDiffTriggers(f *workflowFixture) {
 		f.member.MustPublish(nostrtest.Kind(nostr.KindReaction), nostrtest.Tag("e", reply.ID.String()),
 			nostrtest.Content(emoji))
 	}
-	require.Subset(f, f.await(nostr.KindChat).Tags,
-		nostr.Tags{{"e", diff.ID.String(), "", "root"}, {"e", reply.ID.String(), "", "reply"}})
+	require.Contains(f, f.await(nostr.KindChat).Tags, nostr.Tag{"e", diff.ID.String(), "", "reply"})
 	require.Len(f, f.awaitSkips("filter_false", 1).Runs, 2)
 }
 

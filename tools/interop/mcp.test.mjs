@@ -52,7 +52,7 @@ test('MCP: lists and calls every tool', async (t) => {
   const dm = idOf(await call('send_dm', { users: [name], text: 'psst' }))
   assert.match(await call('read_message', { message_id: dm }), /psst/)
   await until('a hit', async () => (await call('search_messages', { query: `honey in:${channel}` })).includes(question.id.slice(0, 8)))
-  assert.deepEqual([...uncalled], ['await_approval', 'request_push']) // only a hosted agent's writes are held
+  assert.deepEqual([...uncalled], [])
 
   assert.match(await call('read_channel', { channel, limit: 1000 }), /Wax too/, 'a large limit is lowered')
   for (const [args, reason] of [[{ channel: 'missing' }, /no channel/], [{ channel, limit: 'many' }, /limit/]]) {

@@ -158,6 +158,7 @@ var tables = []Table{
 	// Credentials and company sign-in.
 	{Name: "ingest.used_auth_events"},
 	{Name: "ingest.credentials", NoFence: underLock, Session: []string{"signed_in", "renewal_hash"}},
+	{Name: "ingest.message_requests", NoFence: underLock},
 	{Name: "ingest.device_logins", NoBackup: shortLived},
 	{Name: "ingest.identity_providers", NoFence: underLock, Omit: []string{"test_answer"}},
 	// A restore ends every lease, because accounts may have been disabled since the backup. Using a

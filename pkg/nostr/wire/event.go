@@ -41,8 +41,12 @@ func DecodeEvent(raw []byte, l Limits) (*nostr.Event, error) {
 // DecodeEventExtra is like DecodeEvent but also reports whether the object has unknown keys. The
 // signature does not cover them. To strip them, re-encode the event instead of forwarding raw.
 func DecodeEventExtra(raw []byte, l Limits) (ev *nostr.Event, extra bool, err error) {
+	return decodeEventObject(raw, l, 0)
+}
+
+func decodeEventObject(raw []byte, l Limits, optional int) (ev *nostr.Event, extra bool, err error) {
 	// Start at depth 1 to account for the enclosing frame array, as Decode does.
-	d := eventDecoder{scanner: scanner{b: raw, depth: 1, max: l.depth()}, limits: l}
+	d := eventDecoder{scanner: scanner{b: raw, depth: 1, max: l.depth()}, limits: l, optional: optional}
 	if !d.decode() {
 		return nil, false, d.newError(DecodeError{
 			Label: LabelEvent, EventID: d.ev.ID, HaveID: d.seen&fieldID != 0,
@@ -51,16 +55,23 @@ func DecodeEventExtra(raw []byte, l Limits) (ev *nostr.Event, extra bool, err er
 	return d.ev, d.extra, nil
 }
 
+// DecodeDraft is like DecodeEvent for an event that the relay completes. id, pubkey, created_at and sig are optional.
+func DecodeDraft(raw []byte, l Limits) (*nostr.Event, error) {
+	ev, _, err := decodeEventObject(raw, l, fieldID|fieldPubKey|fieldCreatedAt|fieldSig)
+	return ev, err
+}
+
 // eventDecoder decodes one event. It copies the input to src once and returns substrings of it for
 // strings without escapes, which avoids an allocation per string.
 type eventDecoder struct {
 	scanner
-	limits  Limits
-	src     string
-	scratch []byte // buffer for unescaping
-	ev      *nostr.Event
-	seen    int
-	extra   bool
+	limits   Limits
+	src      string
+	scratch  []byte // buffer for unescaping
+	ev       *nostr.Event
+	seen     int
+	optional int // the fields that may be missing
+	extra    bool
 }
 
 func (d *eventDecoder) decode() bool {
@@ -76,7 +87,7 @@ func (d *eventDecoder) decode() bool {
 		return false
 	}
 	for i, name := range fieldNames {
-		if d.seen&(1<<i) == 0 {
+		if (d.seen|d.optional)&(1<<i) == 0 {
 			return d.fail("event has no " + name)
 		}
 	}

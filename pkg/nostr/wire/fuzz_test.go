@@ -167,6 +167,7 @@ func FuzzDecodeEvent(f *testing.F) {
 	})))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		l := wire.DefaultLimits()
+		draft, _ := wire.DecodeDraft(b, l)
 		ev, extra, err := wire.DecodeEventExtra(b, l)
 		if err != nil {
 			requireDecodeError(t, b, err)
@@ -174,6 +175,7 @@ func FuzzDecodeEvent(f *testing.F) {
 		}
 		require.True(t, utf8.Valid(b))
 		std := members(t, b)
+		require.Equal(t, ev, draft)
 		require.Equal(t, extra, len(std) > 7)
 		require.Equal(t, ev.ID.String(), unmarshal[string](t, std["id"]))
 		require.Equal(t, ev.PubKey.String(), unmarshal[string](t, std["pubkey"]))

@@ -48,18 +48,26 @@ type clientKey struct{}
 
 // WithClient returns a context in which the tools act as relay's user. Connect a server with it.
 func WithClient(ctx context.Context, relay *sdk.Client) context.Context {
-	return context.WithValue(ctx, clientKey{}, workspace{relay})
+	return context.WithValue(ctx, clientKey{}, workspace{relay: relay})
+}
+
+// WithCredential is like WithClient for the gateway, whose client sends an Idempotency-Key.
+func WithCredential(ctx context.Context, relay *sdk.Client, rights Rights) context.Context {
+	return context.WithValue(ctx, clientKey{}, workspace{relay: relay, rights: rights})
 }
 
 // workspace implements the tools for one user.
-type workspace struct{ relay *sdk.Client }
+type workspace struct {
+	relay  *sdk.Client
+	rights Rights
+}
 
 func workspaceFrom(ctx context.Context) workspace { return ctx.Value(clientKey{}).(workspace) }
 
 // New returns a server that any number of users can share. See [WithClient].
 func New(opts Options) *mcp.Server {
 	s := &server{Options: opts, mcp: newServer(), schemas: map[string]*jsonschema.Schema{}}
-	s.mcp.AddReceivingMiddleware(s.normalizeCalls)
+	s.mcp.AddReceivingMiddleware(s.limitTools, s.normalizeCalls)
 	add(s, "list_channels", reads, workspace.listChannels,
 		"List your channels and direct message conversations, or find any channel by name. Also says who you are.")
 	add(s, "get_channel", reads, workspace.getChannel, "Get a channel's description and members.")

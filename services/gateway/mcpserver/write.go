@@ -1,6 +1,7 @@
 package mcpserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,11 +20,13 @@ import (
 // maxRecipients is the number of other users in a conversation.
 const maxRecipients = 8
 
+var errEmptyText = errors.New("text is empty; give the message's text")
+
 type textArg struct {
 	Text string `json:"text" jsonschema:"Markdown text. @Name notifies a member of the channel."`
 }
 
-// Post posts a message with the client of [WithClient].
+// Post posts a message with the client of [WithCredential].
 func Post(ctx context.Context, in api.MessageRequest) (nostr.ID, error) {
 	w := workspaceFrom(ctx)
 	parent := ""
@@ -34,7 +37,7 @@ func Post(ctx context.Context, in api.MessageRequest) (nostr.ID, error) {
 	if err != nil {
 		return nostr.ID{}, err
 	}
-	receipt, err := w.relay.Publish(ctx, event)
+	receipt, err := w.send(ctx, event)
 	return receipt.ID, err
 }
 
@@ -73,8 +76,20 @@ func (w workspace) others(c *api.Channel) []nostr.PubKey {
 	return slices.DeleteFunc(slices.Clone(c.Participants), func(key nostr.PubKey) bool { return key == w.relay.PubKey() })
 }
 
+func (w workspace) send(ctx context.Context, event *nostr.Event) (sdk.Receipt, error) {
+	if sdk.IsBlank(event) {
+		return sdk.Receipt{}, errEmptyText
+	}
+	// For the gateway, ingest sets the final time and the nonce. The SDK adds no nonce to an event that has a time,
+	// which matters during an upgrade, because the ingest of 0.7.0 refuses that tag.
+	if w.rights.Grant != nil {
+		event.CreatedAt = cmp.Or(event.CreatedAt, time.Now().Unix())
+	}
+	return w.relay.Publish(ctx, event)
+}
+
 func (w workspace) publish(ctx context.Context, event *nostr.Event) (string, error) {
-	receipt, err := w.relay.Publish(ctx, event)
+	receipt, err := w.send(ctx, event)
 	result, err := w.outcome(ctx, receipt, err)
 	if err != nil || !kind.IsMessage(event.Kind) {
 		return result, err
@@ -223,8 +238,8 @@ func (w workspace) sendDM(ctx context.Context, in sendDMArgs) (string, error) {
 	return w.publish(ctx, sdk.Mention(sdk.NewMessage(channel, in.Text), keys...))
 }
 
-// conversation returns the ID of the conversation with exactly these users, or "". An API token can write to
-// one, but cannot open it.
+// conversation returns the ID of the conversation with exactly these users, or "". A turn needs an
+// approval to open one.
 func (w workspace) conversation(ctx context.Context, users []nostr.PubKey) (string, error) {
 	for c, err := range w.relay.ListChannels(ctx, api.ChannelQuery{Joined: true}) {
 		if err != nil {

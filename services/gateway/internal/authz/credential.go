@@ -30,6 +30,8 @@ type Credential struct {
 	Partner nostr.PubKey
 	// Person is as in api.Turn, if this is an agent's turn.
 	Person nostr.PubKey
+	// ChatOnly is true if the relay cannot sign a token's other events, because it does not hold the issuer's key.
+	ChatOnly bool
 
 	secret string
 }
@@ -56,7 +58,7 @@ func (a *Authorizer) Verify(
 	}
 	c := &Credential{
 		ID: resp.GetId(), Grant: api.Grant{Scopes: resp.GetScopes(), Channels: resp.GetChannels()}, secret: secret,
-		Origin: origin.Origin(resp.GetOrigin()),
+		Origin: origin.Origin(resp.GetOrigin()), ChatOnly: resp.GetChatOnly(),
 	}
 	copy(c.Issuer[:], resp.GetIssuer())
 	copy(c.Partner[:], resp.GetPartner())
@@ -115,17 +117,17 @@ func (a *Authorizer) Sign(
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	resp, err := a.Entrust(ctx, community, c, raw)
+	resp, err := a.Entrust(ctx, community, c, raw, "")
 	return resp.GetEvent(), err
 }
 
 // Entrust passes an event from c to ingest, which either signs it or commits it itself. The response has an
-// event only in the first case.
+// event only in the first case. With an idempotency key, ingest dates a message, and commits it at most once.
 func (a *Authorizer) Entrust(
-	ctx context.Context, community tenant.ID, c *Credential, raw []byte,
+	ctx context.Context, community tenant.ID, c *Credential, raw []byte, idempotencyKey string,
 ) (*ingestv1.SignEventResponse, error) {
 	return a.Tokens.SignEvent(ctx, &ingestv1.SignEventRequest{
 		Community: int64(community), Secret: []byte(c.secret),
-		Event: raw,
+		Event: raw, IdempotencyKey: []byte(idempotencyKey),
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -14,18 +15,44 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
-// decodeEvent also returns the body without surrounding whitespace, because it is stored verbatim.
-func (a *API) decodeEvent(body []byte) (*nostr.Event, []byte, error) {
+// idempotencyKey is the context key of a request's api.IdempotencyKeyHeader.
+type idempotencyKey struct{}
+
+// submission is the body of api.PublishEvent.
+type submission struct {
+	event *nostr.Event
+	// raw has no surrounding whitespace, because it is stored verbatim.
+	raw []byte
+	// undated is true if the caller has left created_at to the relay.
+	undated bool
+}
+
+// decodeEvent fills in the fields that the holder of a credential may omit.
+func (a *API) decodeEvent(c httpapi.Caller, body []byte) (submission, error) {
 	raw := bytes.Trim(body, " \t\r\n")
 	ev, err := wire.DecodeEvent(raw, a.cfg.Wire)
-	if err != nil {
-		return nil, nil, fault.Wrap(fault.Invalid, "invalid event JSON: "+decodeMessage(err), err)
+	if err == nil {
+		return submission{event: ev, raw: raw}, nil
 	}
-	return ev, raw, nil
+	if c.Grant != nil {
+		ev, err = wire.DecodeDraft(raw, a.cfg.Wire)
+	}
+	if err != nil {
+		return submission{}, fault.Wrap(fault.Invalid, "invalid event JSON: "+decodeMessage(err), err)
+	}
+	if sdk.IsBlank(ev) {
+		return submission{}, fault.New(fault.Invalid, "content is empty; give the message's text, or add an imeta tag")
+	}
+	undated := ev.CreatedAt == 0
+	ev.CreatedAt = cmp.Or(ev.CreatedAt, time.Now().Unix())
+	ev.PubKey = cmp.Or(ev.PubKey, c.PubKey)
+	ev.ID = ev.ComputeID()
+	return submission{event: ev, raw: ev.AppendJSON(nil), undated: undated}, nil
 }
 
 // authorizePublisher accepts the event in the body, which may be a non-member's request to join.
@@ -34,17 +61,17 @@ func (a *API) authorizePublisher(ctx context.Context, signed *httpapi.Request) e
 	if err := a.Limiter.CheckHTTPEvent(req.limitKey(), time.Now()); err != nil {
 		return withPrefix(err)
 	}
-	ev, raw, err := a.decodeEvent(signed.Body)
+	in, err := a.decodeEvent(signed.Caller, signed.Body)
 	if err != nil {
 		return err
 	}
 	req.Owner, err = a.Authz.AuthorizePublish(ctx,
-		req.community, req.client, req.PubKey, attestationFor(signed, ev), signed.Consume, ev)
+		req.community, req.client, req.PubKey, attestationFor(signed, in.event), signed.Consume, in.event)
 	signed.Owner = req.Owner
 	if err != nil {
 		return withPrefix(err)
 	}
-	return withPrefix(a.chargeEvent(req, len(raw)))
+	return withPrefix(a.chargeEvent(req, len(in.raw)))
 }
 
 // chargeEvent charges an event of the given size, in bytes, to the request's person and community.
@@ -64,19 +91,27 @@ func (a *API) logVerdict(ctx context.Context, sender nostr.PubKey, body []byte, 
 	submit.Summarize(ctx, a.Log, body).Log(ctx, a.Log, v, sender[:])
 }
 
-func (a *API) publish(ctx context.Context, c httpapi.Caller, body api.RawEvent) (out api.Published, err error) {
+func (a *API) publish(
+	ctx context.Context, c httpapi.Caller, body api.Verbatim[api.Submission],
+) (out api.Published, err error) {
 	var v submit.Verdict
 	defer func() { a.logVerdict(ctx, c.PubKey, body, cmp.Or(v.Err(), err)) }()
-	ev, raw, err := a.decodeEvent(body)
+	in, err := a.decodeEvent(c, body)
 	if err != nil {
 		return out, err
 	}
+	ev := in.event
+	raw := in.raw
 	req := a.newRequest(ctx, c)
 	credential, _ := ctx.Value(credentialKey{}).(*authz.Credential)
 	out = api.Published{EventID: ev.ID, Accepted: true}
 	// A scoped credential's event is signed anew even if it has a signature, so that it cannot lack its mark.
 	if req.Grant.IsScoped() || credential != nil && ev.Sig == (nostr.Sig{}) {
-		signed, err := a.Authz.Entrust(ctx, req.community.ID, credential, raw)
+		key, _ := ctx.Value(idempotencyKey{}).(string)
+		if in.undated {
+			key = cmp.Or(key, rand.Text())
+		}
+		signed, err := a.Authz.Entrust(ctx, req.community.ID, credential, raw, key)
 		out.Message = signed.GetMessage()
 		if id := api.IDOf(signed.GetId()); !id.IsZero() && id != ev.ID {
 			out.EventID = id

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+
+	"github.com/apiary-relay/apiary/pkg/api"
 )
 
 // loopback is an http.RoundTripper that serves requests in this process, as if the client of origin had
@@ -13,6 +15,8 @@ import (
 type loopback struct {
 	router http.Handler
 	origin *http.Request
+	// idempotencyKey stands for origin, which posts at most one message however often the SDK retries.
+	idempotencyKey string
 }
 
 func (l loopback) RoundTrip(out *http.Request) (*http.Response, error) {
@@ -22,6 +26,7 @@ func (l loopback) RoundTrip(out *http.Request) (*http.Response, error) {
 	in.RemoteAddr = l.origin.RemoteAddr
 	in.Body = cmp.Or(in.Body, io.ReadCloser(http.NoBody))
 	in.Header.Del("Expect")
+	in.Header.Set(api.IdempotencyKeyHeader, l.idempotencyKey)
 	for _, name := range []string{"X-Forwarded-For", "X-Forwarded-Host"} {
 		in.Header[name] = l.origin.Header[name]
 	}

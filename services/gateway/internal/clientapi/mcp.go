@@ -2,7 +2,9 @@ package clientapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"net/http"
@@ -30,6 +32,9 @@ var errNeedsCredential = fault.New(fault.AuthRequired, "this endpoint takes a be
 func (a *API) gate(
 	w http.ResponseWriter, r *http.Request, route *api.Route, serve func(context.Context, []byte) error,
 ) error {
+	if route.AcceptsIdempotencyKey {
+		r = r.WithContext(context.WithValue(r.Context(), idempotencyKey{}, r.Header.Get(api.IdempotencyKeyHeader)))
+	}
 	if route == api.PostMessage.Route {
 		return a.delegate(w, r, route, a.cfg.Timeout, serve)
 	}
@@ -37,7 +42,7 @@ func (a *API) gate(
 }
 
 // delegate checks a request whose handler calls the API with the request's credential, through
-// [mcpserver.WithClient]. Those calls need request slots, so the handler must not hold one. They are
+// [mcpserver.WithCredential]. Those calls need request slots, so the handler must not hold one. They are
 // anonymous if the request has only a signature.
 func (a *API) delegate(
 	w http.ResponseWriter, r *http.Request, route *api.Route, timeout time.Duration,
@@ -53,7 +58,9 @@ func (a *API) delegate(
 	if err != nil {
 		return err
 	}
-	call := &toolCall{api: a, quotaOwner: caller.QuotaOwner(), size: int64(len(body)), next: loopback{a.Router, r}}
+	key, _ := r.Context().Value(idempotencyKey{}).(string)
+	next := loopback{router: a.Router, origin: r, idempotencyKey: cmp.Or(key, rand.Text())}
+	call := &toolCall{api: a, quotaOwner: caller.QuotaOwner(), size: int64(len(body)), next: next}
 	if err := call.start(); err != nil {
 		return err
 	}
@@ -61,28 +68,22 @@ func (a *API) delegate(
 	// This fails only if the connection is closed.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout + a.cfg.Timeout))
 	cfg := sdk.Config{URL: caller.BaseURL(), Issuer: caller.PubKey, Transport: call}
+	rights := mcpserver.Rights{Grant: caller.Grant}
 	if credential, ok := r.Context().Value(credentialKey{}).(*authz.Credential); ok {
 		cfg.Token = credential.Secret()
+		rights.ChatOnly = credential.ChatOnly
 	}
 	relay := sdk.New(cfg)
 	defer relay.Close()
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
-	return serve(mcpserver.WithClient(ctx, relay), body)
+	return serve(mcpserver.WithCredential(ctx, relay, rights), body)
 }
 
 // mcpHandler returns the handler of api.CallMCP. It keeps no sessions, so any replica can answer.
 func (a *API) mcpHandler() httpapi.RawHandler {
-	opts := mcpserver.Options{Timeout: toolTimeout, Log: a.Log, Observe: a.Metrics.ToolCalled}
-	writer := mcpserver.New(opts)
-	opts.ReadOnly = true
-	reader := mcpserver.New(opts)
-	handler := mcp.NewStreamableHTTPHandler(func(r *http.Request) *mcp.Server {
-		if httpapi.CallerFrom(r.Context()).Grant.HasScope(api.ScopeMessagesWrite) {
-			return writer
-		}
-		return reader
-	}, &mcp.StreamableHTTPOptions{
+	server := mcpserver.New(mcpserver.Options{Timeout: toolTimeout, Log: a.Log, Observe: a.Metrics.ToolCalled})
+	handler := mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, &mcp.StreamableHTTPOptions{
 		Stateless: true, JSONResponse: true, PropagateRequestCancellation: true,
 		// The router has checked the host, and a proxy on the same machine would fail this check.
 		DisableLocalhostProtection: true,

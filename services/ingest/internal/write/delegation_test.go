@@ -24,7 +24,7 @@ var inertColumns = map[string][]string{
 		"ingest.community_deletions", "ingest.used_auth_events", "ingest.used_operator_auth_events",
 		"media.blobs", "media.uploads", "media.key_usage", "media.blocked", "media.packs",
 		"media.waiting_objects", "media.waiting_usage",
-		"workflow.skips", "workflow.webhook_deliveries", "workflow.webhook_threads",
+		"workflow.skips", "workflow.webhook_deliveries", "workflow.webhook_threads", "ingest.message_requests",
 	},
 	"only takes access away": {
 		"ingest.banned_pubkeys", "ingest.timeouts", "ingest.banned_events", "ingest.decided_reports",

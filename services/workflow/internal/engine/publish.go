@@ -133,10 +133,7 @@ func (e *Engine) post(ctx context.Context, r *run, channel, text string, tags no
 func (e *Engine) sendMessage(ctx context.Context, r *run, args workflow.Args) (fields, error) {
 	var tags nostr.Tags
 	if r.step().ReplyInThread {
-		if r.trigger.RootID != "" {
-			tags = append(tags, nostr.Tag{"e", r.trigger.RootID, "", "root"})
-		}
-		tags = append(tags, nostr.Tag{"e", r.trigger.MessageID, "", "reply"})
+		tags = append(tags, nostr.ReplyTag(cmp.Or(r.trigger.RootID, r.trigger.MessageID)))
 	}
 	for _, key := range r.Mentions {
 		tags = append(tags, nostr.Tag{"p", key})

@@ -27,9 +27,6 @@ const (
 	reservationWindow = 15 * time.Minute
 	// threadWindow is the idle time after which a subject gets a new thread.
 	threadWindow = 7 * 24 * time.Hour
-	// maxLead is how far a message's created_at can be ahead of the clock, in seconds. Clients sort by
-	// created_at, so the messages of a short burst need distinct seconds to appear in order.
-	maxLead = 3
 	// publishTimeout limits how long a webhook stays locked.
 	publishTimeout = 5 * time.Second
 )
@@ -141,7 +138,7 @@ func (s *Service) deliver(ctx context.Context, d delivery) (posted bool, err err
 func (s *Service) attempt(ctx context.Context, d delivery) (posted bool, err error) {
 	err = s.withLock(ctx, d.hook, func(tx pgx.Tx) error {
 		args := reserveArgs{
-			ID: d.hook.ID, Key: d.key, Now: time.Now().Unix(), MaxLead: maxLead,
+			ID: d.hook.ID, Key: d.key, Now: time.Now().Unix(), MaxLead: nostr.MaxMessageLead,
 			Window: max(d.window, reservationWindow),
 		}
 		_, err := sqlReserve(args).Exec(ctx, tx)
@@ -210,7 +207,7 @@ func (s *Service) publish(ctx context.Context, d delivery, r reservation) ([]byt
 		{kind.WebhookTag, d.hook.Name, d.hook.ID.String(), r.Nonce.String(), hex.EncodeToString(d.hook.Creator)},
 	}
 	if r.Root != nil {
-		tags = append(tags, nostr.Tag{"e", hex.EncodeToString(r.Root), "", "reply"})
+		tags = append(tags, nostr.ReplyTag(hex.EncodeToString(r.Root)))
 	}
 	if d.agentReply != "" {
 		tags = append(tags, nostr.Tag{kind.AgentReplyTag, d.agentReply})

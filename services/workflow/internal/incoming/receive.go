@@ -17,6 +17,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/model/workflow"
@@ -29,8 +30,6 @@ import (
 )
 
 const (
-	// keyedWindow is how long a request with an ID is remembered. GitHub can redeliver for three days.
-	keyedWindow = 72 * time.Hour
 	// firingWindow is how long a notification about the same firing alerts counts as a retry.
 	firingWindow = time.Minute
 
@@ -123,7 +122,7 @@ func (s *Service) accept(ctx context.Context, req Request) (d delivery, err erro
 	if err != nil {
 		return d, fault.New(fault.Invalid, err.Error())
 	}
-	d.identify(cmp.Or(req.Header.Get("Idempotency-Key"), req.Header.Get("X-GitHub-Delivery")), req.Body)
+	d.identify(cmp.Or(req.Header.Get(api.IdempotencyKeyHeader), req.Header.Get("X-GitHub-Delivery")), req.Body)
 	if err := s.trace(ctx, &d, req.Header.Get(workflow.ChainHeader)); err != nil {
 		return d, err
 	}
@@ -178,14 +177,14 @@ func (d *delivery) identify(id string, body []byte) {
 	switch {
 	case id != "":
 		d.key = hashOf("id", id)
-		d.window = keyedWindow
+		d.window = api.IdempotencyWindow
 	case m.Occurrence == "": // only a request that failed can have a retry
 		d.key = hashOf("body", string(body))
 	default:
 		d.key = hashOf("content", m.Thread, m.Occurrence, m.Text)
 		d.window = firingWindow
 		if m.Resolved { // an occurrence is resolved only once
-			d.window = keyedWindow
+			d.window = api.IdempotencyWindow
 		}
 	}
 }

@@ -108,7 +108,7 @@ func (h *harness) send(ctx context.Context, prompt *nostr.Event) error {
 func (h *harness) awaitReply(ctx context.Context, prompt *nostr.Event) (reply sdk.Event, err error) {
 	channel, _ := prompt.Channel()
 	filter := sdk.Tagged('h', []string{channel}, nostr.KindChat)
-	filter.Since = new(prompt.CreatedAt - 1)
+	filter.Since = new(prompt.CreatedAt - nostr.MaxMessageLead - 1)
 	err = await(ctx, "the reply to "+prompt.Content, func() (bool, error) {
 		messages, err := h.world.bob.Query(ctx, filter)
 		for _, reply = range messages {

@@ -103,7 +103,9 @@ type VerifyTokenResponse struct {
 	// partner is set for an agent's turn in a conversation of two. It is the other person's public key, 32 bytes.
 	Partner []byte `protobuf:"bytes,10,opt,name=partner,proto3" json:"partner,omitempty"`
 	// person is set for an agent's turn. It is the public key by which limits count the asker, 32 bytes.
-	Person        []byte `protobuf:"bytes,11,opt,name=person,proto3" json:"person,omitempty"`
+	Person []byte `protobuf:"bytes,11,opt,name=person,proto3" json:"person,omitempty"`
+	// chat_only is set for a token or an assistant that may write, if the relay does not hold its issuer's key.
+	ChatOnly      bool `protobuf:"varint,12,opt,name=chat_only,json=chatOnly,proto3" json:"chat_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -185,6 +187,13 @@ func (x *VerifyTokenResponse) GetPerson() []byte {
 		return x.Person
 	}
 	return nil
+}
+
+func (x *VerifyTokenResponse) GetChatOnly() bool {
+	if x != nil {
+		return x.ChatOnly
+	}
+	return false
 }
 
 // CheckSessionsRequest is the request for CheckSessions.
@@ -296,9 +305,12 @@ type SignEventRequest struct {
 	// secret is the credential as the client sent it.
 	Secret []byte `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
 	// event is the JSON of an event whose ID is correct. Its signature is ignored.
-	Event         []byte `protobuf:"bytes,3,opt,name=event,proto3" json:"event,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Event []byte `protobuf:"bytes,3,opt,name=event,proto3" json:"event,omitempty"`
+	// idempotency_key, if set, makes ingest date a message, add a nonce and commit it. The credential's later
+	// requests with the same key post nothing, and get the first message's ID.
+	IdempotencyKey []byte `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SignEventRequest) Reset() {
@@ -352,6 +364,13 @@ func (x *SignEventRequest) GetEvent() []byte {
 	return nil
 }
 
+func (x *SignEventRequest) GetIdempotencyKey() []byte {
+	if x != nil {
+		return x.IdempotencyKey
+	}
+	return nil
+}
+
 // SignEventResponse is the response for SignEvent.
 type SignEventResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -359,7 +378,7 @@ type SignEventResponse struct {
 	Event []byte `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
 	// message is the text of the OK message for a turn's credential.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	// id is the event's ID, which changes when it is marked as an assistant's. It is empty for a turn.
+	// id is the event's ID, which changes when ingest dates it or marks it as an assistant's.
 	Id            []byte `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -537,7 +556,7 @@ const file_apiary_ingest_v1_token_proto_rawDesc = "" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x1e\n" +
 	"\n" +
 	"connecting\x18\x03 \x01(\bR\n" +
-	"connecting\"\xc1\x01\n" +
+	"connecting\"\xde\x01\n" +
 	"\x13VerifyTokenResponse\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\fR\x06issuer\x12\x16\n" +
 	"\x06scopes\x18\x03 \x03(\tR\x06scopes\x12\x1a\n" +
@@ -546,16 +565,18 @@ const file_apiary_ingest_v1_token_proto_rawDesc = "" +
 	"\x06origin\x18\x06 \x01(\tR\x06origin\x12\x18\n" +
 	"\apartner\x18\n" +
 	" \x01(\fR\apartner\x12\x16\n" +
-	"\x06person\x18\v \x01(\fR\x06personJ\x04\b\x01\x10\x02\"F\n" +
+	"\x06person\x18\v \x01(\fR\x06person\x12\x1b\n" +
+	"\tchat_only\x18\f \x01(\bR\bchatOnlyJ\x04\b\x01\x10\x02\"F\n" +
 	"\x14CheckSessionsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\tR\x03ids\"-\n" +
 	"\x15CheckSessionsResponse\x12\x14\n" +
-	"\x05ended\x18\x01 \x03(\tR\x05ended\"^\n" +
+	"\x05ended\x18\x01 \x03(\tR\x05ended\"\x87\x01\n" +
 	"\x10SignEventRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x14\n" +
-	"\x05event\x18\x03 \x01(\fR\x05event\"S\n" +
+	"\x05event\x18\x03 \x01(\fR\x05event\x12'\n" +
+	"\x0fidempotency_key\x18\x04 \x01(\fR\x0eidempotencyKey\"S\n" +
 	"\x11SignEventResponse\x12\x14\n" +
 	"\x05event\x18\x01 \x01(\fR\x05event\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x0e\n" +

@@ -113,3 +113,30 @@ func TestQuery_OrderDependsOnFormat(t *testing.T) {
 	require.Regexp(t, "(?s) Al\uFFFD  older\n +second line\n.*newer\n$", query(false))
 	require.Equal(t, string(newer.AppendJSON(nil))+"\n"+string(older.AppendJSON(nil))+"\n", query(true))
 }
+
+func TestSend_RefusesAnEmptyMessage(t *testing.T) {
+	send := &sendCmd{}
+	send.Channel.ID = "den"
+	for _, cmd := range []command.Command{send, &replyCmd{Text: " "}, &dmSendCmd{Text: "-"}} {
+		require.ErrorContains(t, cmd.Run(t.Context(), command.Env{In: strings.NewReader("\n")}), "the text is empty")
+	}
+}
+
+func TestSend_FollowsTheMessageOfAnEarlierRun(t *testing.T) {
+	earlier := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.CreatedAt(time.Now().Unix()+2))
+	sent := make(chan []byte, 1)
+	cmd := sendCmd{Text: "down"}
+	cmd.Channel.ID = "den"
+	cmd.RequestFlags = startRelay(t, func(r relaytest.Conn) {
+		r.Authenticate()
+		r.ReplyStored(earlier)
+		r.Read() // CLOSE
+		frame := r.Read()
+		sent <- frame.RawEvent
+		r.Send(wire.AppendOK(nil, frame.EventID, true, ""))
+	})
+	require.NoError(t, cmd.Run(t.Context(), command.Env{Out: io.Discard}))
+	message, err := wire.DecodeEvent(<-sent, wire.Limits{})
+	require.NoError(t, err)
+	require.Greater(t, message.CreatedAt, earlier.CreatedAt)
+}

@@ -53,11 +53,12 @@ type dmSendCmd struct {
 }
 
 func (c *dmSendCmd) Run(ctx context.Context, env command.Env) error {
-	text, err := env.ReadText(c.Text)
+	text, err := readMessage(env, c.Text)
 	if err != nil {
 		return err
 	}
 	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
+		relay.ResumeOrder(ctx)
 		return relay.SendDM(ctx, text, c.User.Key)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -97,6 +98,18 @@ func (f *eventFlags) event(env command.Env) (*nostr.Event, error) {
 	return event, err
 }
 
+// errEmptyText catches a script's unset variable.
+var errEmptyText = command.Usagef("the text is empty; give the message as an argument, or - for standard input")
+
+// readMessage returns the text of a message that has no attachment.
+func readMessage(env command.Env, argument string) (string, error) {
+	text, err := env.ReadText(argument)
+	if err == nil && strings.TrimSpace(text) == "" {
+		return "", errEmptyText
+	}
+	return text, err
+}
+
 type mentionFlag struct {
 	Mention      []command.User `help:"Name or public key of a user to notify, besides the channel members that the text names as @Name. Repeatable." env:"-" placeholder:"USER"`
 	MentionGroup []string       `help:"Handle of a group to notify. Repeatable." env:"-" placeholder:"HANDLE"`
@@ -116,6 +129,9 @@ func (f mentionFlag) publish(
 	}
 	if err := relay.TagEmoji(ctx, event); err != nil {
 		return sdk.Receipt{}, err
+	}
+	if kind.IsMessage(event.Kind) {
+		relay.ResumeOrder(ctx)
 	}
 	receipt, err := relay.Publish(ctx, event)
 	if err != nil {
@@ -157,6 +173,9 @@ func (c *publishCmd) Run(ctx context.Context, env command.Env) error {
 			return err
 		}
 		sdk.Attach(event, d, filepath.Base(file))
+	}
+	if sdk.IsBlank(event) {
+		return errEmptyText
 	}
 	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
 		return c.publish(ctx, env, relay, event)
@@ -227,7 +246,7 @@ type replyCmd struct {
 }
 
 func (c *replyCmd) Run(ctx context.Context, env command.Env) error {
-	text, err := env.ReadText(c.Text)
+	text, err := readMessage(env, c.Text)
 	if err != nil {
 		return err
 	}
@@ -270,6 +289,9 @@ func (c *editCmd) Run(ctx context.Context, env command.Env) error {
 		return err
 	}
 	return c.onTarget(ctx, env, func(ctx context.Context, relay *sdk.Client, target *nostr.Event) (sdk.Receipt, error) {
+		if strings.TrimSpace(text) == "" && target.Tags.Count("imeta") == 0 {
+			return sdk.Receipt{}, errEmptyText
+		}
 		return relay.EditMessage(ctx, target, text)
 	})
 }

@@ -183,7 +183,7 @@ func (t *timeline) writeNew(m *message, ev *nostr.Event) error {
 		if err != nil {
 			return err
 		}
-		ev.Tags = append(ev.Tags, nostr.Tag{"e", root.String(), "", "reply"})
+		ev.Tags = append(ev.Tags, nostr.ReplyTag(root.String()))
 		if m.Text("subtype") == "thread_broadcast" {
 			ev.Tags = append(ev.Tags, nostr.Tag{"broadcast", "1"})
 		}

@@ -139,7 +139,9 @@ func (t *turn) approval(ctx context.Context, r txn.Reader, id nostr.ID) (api.Tur
 
 // hold stores ev until the owner decides, and returns errHeld. For an event that is no longer pending, it
 // returns the outcome.
-func (s *Server) hold(ctx context.Context, t *turn, ev *nostr.Event) (result string, err error) {
+func (s *Server) hold(
+	ctx context.Context, t *turn, ev *nostr.Event, post *credential.Request,
+) (result string, err error) {
 	ev.Sig = nostr.Sig{}
 	q := request{id: ev.ID, tool: toolNames[ev.Kind], event: ev.AppendJSON(nil), recipients: []string{}}
 	if len(q.event) > maxHeldBytes {
@@ -155,16 +157,27 @@ func (s *Server) hold(ctx context.Context, t *turn, ev *nostr.Event) (result str
 		return "", v.Fault(nil)
 	}
 	var status string
+	id := ev.ID
 	_, err = s.DB.ModifyActive(ctx, t.Community, t.Agent, func(tx *txn.Tx) error {
 		channels, err := t.permit(ctx, tx, ev)
 		if err != nil {
 			return err
 		}
-		known, err := t.approval(ctx, tx.Reader, ev.ID)
+		err = post.Record(ctx, tx, ev)
+		repeated, isRetry := errors.AsType[*credential.RepeatedError](err)
+		if isRetry {
+			id = repeated.First
+		} else if err != nil {
+			return err
+		}
+		known, err := t.approval(ctx, tx.Reader, id)
 		if !errors.Is(err, pgx.ErrNoRows) {
 			status = known.Status
 			result = known.Result
 			return err
+		}
+		if isRetry { // the first request needed no approval
+			return repeated
 		}
 		if result, err = q.describe(ctx, tx, t, ve, channels); err != nil || result != "" {
 			status = granted
@@ -180,6 +193,8 @@ func (s *Server) hold(ctx context.Context, t *turn, ev *nostr.Event) (result str
 		return "", errHeld
 	case status != granted:
 		return "", fault.New(fault.Restricted, strings.TrimSpace("the approval was "+status+". "+result))
+	case id != ev.ID:
+		return "", &credential.RepeatedError{First: id}
 	}
 	return result, nil
 }

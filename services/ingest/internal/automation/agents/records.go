@@ -17,9 +17,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
-// maxReplyDepth is the depth in a thread from which an agent replies to the root instead of the prompt.
-const maxReplyDepth = policy.MaxDepth / 2
-
 // isProfileDue is true if hosted agent a can and should publish its profile.
 var isProfileDue = `a.profile_due AND ` + access.Admitted("a.community_id", "a.pubkey") + ` AND ` +
 	access.TimedOutUntil("a.community_id", "a.pubkey") + ` IS NULL`
@@ -37,17 +34,13 @@ func unconditional(*txn.Tx, policy.Verdict) error { return nil }
 
 // reply returns the answer to t's prompt, which also tags named.
 func (t *turn) reply(text string, named []nostr.PubKey, outcome notice) *nostr.Event {
-	ev := &nostr.Event{Kind: nostr.KindChat, CreatedAt: time.Now().Unix(), Content: text, Tags: nostr.Tags{{"h", t.H}}}
+	ev := &nostr.Event{Kind: nostr.KindChat, Content: text, Tags: nostr.Tags{{"h", t.H}}}
+	ev.CreatedAt = nostr.NextMessageTime(t.LastMessageAt, time.Now().Unix())
 	if t.Forum {
 		ev.Kind = nostr.KindForumComment
 	}
-	parent := t.Thread
-	if t.ID != t.Thread && t.Stored && t.Depth < maxReplyDepth {
-		parent = t.ID
-		ev.Tags = append(ev.Tags, nostr.Tag{"e", t.Thread.String(), "", "root"})
-	}
 	if !t.root().IsZero() {
-		ev.Tags = append(ev.Tags, nostr.Tag{"e", parent.String(), "", "reply"})
+		ev.Tags = append(ev.Tags, nostr.ReplyTag(t.Thread.String()))
 	}
 	ev.Tags = append(ev.Tags, nostr.Tag{"p", t.Asker.String()})
 	for _, key := range named {
@@ -56,7 +49,11 @@ func (t *turn) reply(text string, named []nostr.PubKey, outcome notice) *nostr.E
 		}
 	}
 	if t.PreviousRequired {
-		ev.Tags = append(ev.Tags, nostr.Tag{"previous", hex.EncodeToString(parent[:len(policy.Reference{})])})
+		seen := t.Thread
+		if t.Stored {
+			seen = t.ID
+		}
+		ev.Tags = append(ev.Tags, nostr.Tag{"previous", hex.EncodeToString(seen[:len(policy.Reference{})])})
 	}
 	ev.Tags = append(ev.Tags, nostr.Tag{kind.AgentReplyTag, t.ID.String()})
 	t.tagSteps(ev, outcome.state())

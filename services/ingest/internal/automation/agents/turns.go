@@ -46,7 +46,9 @@ SELECT t.community_id AS community, t.agent, t.prompt AS id, t.channel_id AS cha
     ` + access.OwnerOf("$1", "t.agent") + ` AS owner, coalesce(ch.h, '') AS h,
     coalesce(ch.type = 'forum', false) AS forum, coalesce(ch.type = 'dm', false) AS direct,
     coalesce(ch.previous_required, false) AS previous_required,
-    coalesce((SELECT depth FROM ingest.replies WHERE community_id = t.community_id AND id = t.prompt), 0) AS depth,
+    greatest(0, (SELECT e.created_at FROM ingest.events_by_id(t.community_id, t.prompt) AS e),
+        (SELECT last_message_at FROM ingest.credentials WHERE community_id = t.community_id AND id = t.id))
+        AS last_message_at,
     EXISTS (SELECT FROM ingest.events_by_id(t.community_id, t.prompt) AS e
         WHERE ` + access.Live("t.community_id", "e", access.DatabaseTime) + `) AS stored,
     (SELECT ` + isOnline + ` FROM ingest.hosted_agents a
@@ -172,8 +174,9 @@ type turn struct {
 	// H is empty if the channel was deleted.
 	H                       string
 	Forum, PreviousRequired bool
-	// Depth is that of the prompt in its thread, and Stored is false if the prompt was deleted.
-	Depth  int
+	// LastMessageAt is the latest created_at among the prompt and the messages of the turn's tools.
+	LastMessageAt int64
+	// Stored is false if the prompt was deleted.
 	Stored bool
 	// Direct is true in a direct message channel, and Corrects if the prompt arrived during the asker's previous turn.
 	Direct, Corrects bool

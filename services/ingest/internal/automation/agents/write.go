@@ -52,12 +52,14 @@ var (
 
 // Write handles an unsigned event that the scopes of a turn's credential allow. It commits one that is in the turn's
 // thread, and holds others for approval. It returns the text of the OK message.
-func (s *Server) Write(ctx context.Context, community tenant.ID, credential string, ev *nostr.Event) (string, error) {
+func (s *Server) Write(
+	ctx context.Context, community tenant.ID, turnID string, ev *nostr.Event, post *credential.Request,
+) (string, error) {
 	var t *turn
 	var inThread bool
 	named := taggedKeys(ev, "p")
 	err := s.DB.Precheck(ctx, community, ev.PubKey, func(r txn.Reader) (err error) {
-		if t, err = findTurn(ctx, r, credential); err != nil {
+		if t, err = findTurn(ctx, r, turnID); err != nil {
 			return err
 		}
 		if inThread, err = t.contains(ctx, r, ev); err != nil || !inThread {
@@ -71,16 +73,20 @@ func (s *Server) Write(ctx context.Context, community tenant.ID, credential stri
 	case err != nil:
 		return "", err
 	case inThread:
+		post.Complete(ev)
 		return s.commitInTurn(ctx, t, ev, func(tx *txn.Tx) error {
 			if !kind.IsMessage(ev.Kind) {
 				return nil
+			}
+			if err := post.Record(ctx, tx, ev); err != nil {
+				return err
 			}
 			return s.handOff(ctx, tx, t, ev, named, false)
 		})
 	case ev.Kind == nostr.KindMessageEdit: // a card could not show what it replaces
 		return "", errForbidden
 	}
-	return s.hold(ctx, t, ev)
+	return s.hold(ctx, t, ev, post) // ev keeps its ID, by which the turn awaits the approval
 }
 
 // contains reports whether ev is a message, reaction or edit that only the readers of t's thread will see.

@@ -135,6 +135,9 @@ SELECT ` + columns + `, (@connecting OR t.kind <> 'session') AND ` + isUntouched
 FROM ingest.credentials t
 WHERE t.community_id = @community AND t.id = @id AND ` + ValidUntil + ` > now() AND ` + IsUsable)
 
+var sqlHoldsOwnKey = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
+SELECT coalesce((SELECT escrowed_key IS NULL FROM ingest.people WHERE community_id = $1 AND pubkey = $2), true)`)
+
 var sqlPrune = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.credentials WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.credentials t
@@ -158,7 +161,7 @@ var (
 type Server struct {
 	ingestv1.UnimplementedTokenServiceServer
 	DB *events.Store
-	// Now is the clock that validates the expiration of a used NIP-98 token.
+	// Now is the clock that validates the expiration of a used NIP-98 token, and dates messages.
 	Now func() time.Time
 	// Kept counts the delegations that people have kept. It may be nil.
 	Kept metric.Int64Counter
@@ -266,11 +269,14 @@ func (s *Server) VerifyToken(
 ) (*ingestv1.VerifyTokenResponse, error) {
 	var t Verified
 	var partner, person []byte
+	var chatOnly bool
 	err := s.DB.Precheck(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(r txn.Reader) (err error) {
 		t, err = Verify(ctx, r, req.GetSecret(), req.GetConnecting())
 		if err == nil && t.IsTurn() {
 			person = t.Person[:]
 			partner, err = sqlPartner(r.Community, t.ID).One(ctx, r.Conn)
+		} else if err == nil && t.IsScoped() && t.HasScope(api.ScopeMessagesWrite) {
+			chatOnly, err = sqlHoldsOwnKey(r.Community, t.Issuer).One(ctx, r.Conn)
 		}
 		return err
 	})
@@ -279,7 +285,7 @@ func (s *Server) VerifyToken(
 	}
 	return &ingestv1.VerifyTokenResponse{
 		Id: t.ID, Issuer: t.Issuer[:], Scopes: t.Scopes, Channels: t.Channels, Partner: partner, Origin: string(t.Origin),
-		Person: person,
+		Person: person, ChatOnly: chatOnly,
 	}, txn.RPCError(err, "verify the API token")
 }
 

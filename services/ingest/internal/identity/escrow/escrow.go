@@ -16,9 +16,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -43,9 +43,13 @@ type Server struct {
 	// EscrowedKey returns the key that the relay holds for a user, or nil if it holds none.
 	EscrowedKey func(context.Context, txn.Reader, nostr.PubKey) (*nostr.SecretKey, error)
 	// WriteInTurn commits, holds or rejects an unsigned event from the turn with the given ID.
-	WriteInTurn func(ctx context.Context, community tenant.ID, turn string, ev *nostr.Event) (message string, err error)
-	// Relay commits an assistant's message for a user whose key the relay does not hold.
-	Relay ingestv1.RelayServiceServer
+	WriteInTurn func(
+		ctx context.Context, community tenant.ID, turn string, ev *nostr.Event, request *credential.Request,
+	) (message string, err error)
+	// RelayKey signs an assistant's message for a user whose key the relay does not hold. It can be nil.
+	RelayKey *nostr.SecretKey
+	// Check validates an event that ingest has signed.
+	Check func(policy.Submission, *nostr.Event) (*policy.ValidatedEvent, policy.Verdict)
 }
 
 // Handle registers the operations on escrowed keys.

@@ -2,6 +2,7 @@ package escrow
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -14,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -41,12 +43,18 @@ func (s *Server) SignEvent(ctx context.Context, req *ingestv1.SignEventRequest) 
 	community := tenant.ID(req.GetCommunity())
 	var key *nostr.SecretKey
 	var holder credential.Verified
+	var request *credential.Request
 	err = s.DB.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
 		if holder, err = credential.Verify(ctx, r, req.GetSecret(), false); err != nil {
 			return err
 		}
 		if err := permit(ctx, r, holder.Token, ev); err != nil {
 			return err
+		}
+		if len(req.GetIdempotencyKey()) > 0 && kind.IsMessage(ev.Kind) {
+			if request, err = s.NewRequest(ctx, r, holder.ID, req.GetIdempotencyKey()); err != nil {
+				return err
+			}
 		}
 		key, err = s.EscrowedKey(ctx, r, holder.Issuer)
 		return err
@@ -55,18 +63,54 @@ func (s *Server) SignEvent(ctx context.Context, req *ingestv1.SignEventRequest) 
 	case err != nil:
 		return nil, txn.RPCError(err, "sign the event")
 	case holder.IsTurn():
-		message, err := s.WriteInTurn(origin.With(ctx, holder.Origin), community, holder.ID, ev)
-		return &ingestv1.SignEventResponse{Message: message}, txn.RPCError(err, "publish the event")
+		message, err := s.WriteInTurn(origin.With(ctx, holder.Origin), community, holder.ID, ev, request)
+		return committed(ev, message, err)
 	case !holder.IsSession():
 		ev.Tags = append(ev.Tags, nostr.Tag{kind.AssistantTag, holder.Name, holder.Issuer.String()})
 	}
+	request.Complete(ev)
+	sub := policy.Submission{Community: community, Origin: holder.Origin}
 	if key == nil {
-		return s.postAsRelay(ctx, community, &holder, ev)
+		if err := s.adaptToRelayKey(&holder, ev); err != nil {
+			return nil, err
+		}
+		key = s.RelayKey
+		sub.RelaySigned = true
+		sub.OnBehalfOf = holder.Issuer
 	}
 	if err := ev.Sign(key); err != nil {
 		return nil, txn.RPCError(err, "sign the event")
 	}
-	return &ingestv1.SignEventResponse{Event: ev.AppendJSON(nil), Id: ev.ID[:]}, nil
+	if request == nil && !sub.RelaySigned {
+		return &ingestv1.SignEventResponse{Event: ev.AppendJSON(nil), Id: ev.ID[:]}, nil
+	}
+	return committed(ev, "", s.commit(ctx, sub, ev, request))
+}
+
+// commit stores a signed event together with its request.
+func (s *Server) commit(
+	ctx context.Context, sub policy.Submission, ev *nostr.Event, request *credential.Request,
+) error {
+	if _, err := wire.DecodeEvent(ev.AppendJSON(nil), s.Limits); err != nil { // the added tags can exceed a limit
+		return fault.New(fault.Invalid, err.Error())
+	}
+	ve, v := s.Check(sub, ev)
+	if !v.Accepted() {
+		return v.Fault(nil)
+	}
+	v, err := s.DB.CommitWith(ctx, ve, func(tx *txn.Tx, _ policy.Verdict) error { return request.Record(ctx, tx, ev) })
+	if err == nil && !fault.Succeeded(v.Reason) {
+		return v.Fault(nil)
+	}
+	return err
+}
+
+// committed returns the response for an event that ingest has tried to commit itself.
+func committed(ev *nostr.Event, message string, err error) (*ingestv1.SignEventResponse, error) {
+	if repeated, ok := errors.AsType[*credential.RepeatedError](err); ok {
+		return &ingestv1.SignEventResponse{Id: repeated.First[:]}, nil
+	}
+	return &ingestv1.SignEventResponse{Id: ev.ID[:], Message: message}, txn.RPCError(err, "publish the event")
 }
 
 // permit returns an error unless ev and its effects are within what t was granted.
@@ -90,33 +134,19 @@ func permit(ctx context.Context, r txn.Reader, t api.Token, ev *nostr.Event) err
 	return credential.CheckFiles(ctx, r, t, ev)
 }
 
-// postAsRelay commits a message under the relay's key, with the permissions of t's issuer.
-func (s *Server) postAsRelay(
-	ctx context.Context, community tenant.ID, t *credential.Verified, ev *nostr.Event,
-) (*ingestv1.SignEventResponse, error) {
+// adaptToRelayKey prepares a message that the relay signs with its own key, on behalf of t's issuer.
+func (s *Server) adaptToRelayKey(t *credential.Verified, ev *nostr.Event) error {
 	switch {
 	case t.IsSession():
-		return nil, errKeyNotHeld
+		return errKeyNotHeld
 	case ev.Kind != nostr.KindChat:
-		return nil, errAssistantKey
+		return errAssistantKey
+	case s.RelayKey == nil:
+		return policy.NoKey.Fault(nil)
 	}
 	now := s.Now().Unix()
-	draft := &ingestv1.RelayDraft{
-		Kind: uint32(ev.Kind), CreatedAt: min(max(ev.CreatedAt, now-maxMessageAge), now), Content: ev.Content,
-		OnBehalfOf: t.Issuer[:], Origin: string(t.Origin),
-	}
+	ev.CreatedAt = min(max(ev.CreatedAt, now-maxMessageAge), now+nostr.MaxMessageLead)
 	// Buzz's clients attribute the relay's message to its first p tag, as they do a workflow's.
-	for _, tag := range append(nostr.Tags{{"p", t.Issuer.String()}, {"buzz:workflow", "true"}}, ev.Tags...) {
-		draft.Tags = append(draft.Tags, &ingestv1.OverlayTag{Values: tag})
-	}
-	resp, err := s.Relay.PublishAsRelay(ctx,
-		&ingestv1.PublishAsRelayRequest{Community: int64(community), Drafts: []*ingestv1.RelayDraft{draft}})
-	if err != nil {
-		return nil, err
-	}
-	result := resp.GetResults()[0]
-	if !fault.Succeeded(result.GetReason()) {
-		return nil, fault.New(result.GetReason(), result.GetMessage())
-	}
-	return &ingestv1.SignEventResponse{Id: result.GetId()}, nil
+	ev.Tags = append(nostr.Tags{{"p", t.Issuer.String()}, {"buzz:workflow", "true"}}, ev.Tags...)
+	return nil
 }

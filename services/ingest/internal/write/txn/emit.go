@@ -30,7 +30,7 @@ type Draft struct {
 func (d Draft) InThread(root nostr.ID) Draft {
 	if !root.IsZero() {
 		d.Thread = root
-		d.Tags = append(slices.Clone(d.Tags), nostr.Tag{"e", root.String(), "", "reply"})
+		d.Tags = append(slices.Clone(d.Tags), nostr.ReplyTag(root.String()))
 	}
 	return d
 }
