@@ -6,32 +6,7 @@ info:
   version: dev
 servers: [{url: 'http://localhost:3000'}]
 paths:
-  /:
-    get:
-      operationId: OpenRelay
-      tags: [relay]
-      summary: Opens a WebSocket, or returns the NIP-11 document or the web app
-      description: 'Caller: anyone.'
-      security: []
-      responses:
-        "200": {content: {text/html: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
-    post:
-      operationId: Manage
-      tags: [moderation]
-      summary: Calls a method of the relay management API (NIP-86)
-      description: 'Only supportedmethods is open to all members. Caller: moderator. Maximum body: 32 KiB.'
-      security: [{nip98: []}, {apiToken: [account]}]
-      requestBody:
-        content:
-          application/nostr+json+rpc: {schema: {$ref: '#/components/schemas/ManagementCall'}}
-        required: true
-      responses:
-        "200":
-          content:
-            application/json: {schema: {$ref: '#/components/schemas/ManagementResult'}}
-          description: OK
-        default: {$ref: '#/components/responses/Error'}
+  /: {description: Not for generated clients. See http-api.md.}
   /.well-known/nostr.json:
     get:
       operationId: ResolveName
@@ -41,7 +16,10 @@ paths:
       security: []
       parameters: [{name: name, in: query, schema: {type: string}}]
       responses:
-        "200": {content: {application/json: {}}, description: OK}
+        "200":
+          content:
+            application/json: {schema: {additionalProperties: true, type: object}}
+          description: OK
         default: {$ref: '#/components/responses/Error'}
   /.well-known/oauth-authorization-server:
     get:
@@ -574,26 +552,8 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/JoinPolicyResponse'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
-  /api/join-policy/privacy:
-    get:
-      operationId: GetBuzzPrivacy
-      tags: [invite]
-      summary: Returns the privacy policy at the path that Buzz's clients open
-      description: 'Caller: anyone.'
-      security: []
-      responses:
-        "200": {content: {text/html: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
-  /api/join-policy/terms:
-    get:
-      operationId: GetBuzzTerms
-      tags: [invite]
-      summary: Returns the terms of use at the path that Buzz's clients open
-      description: 'Caller: anyone.'
-      security: []
-      responses:
-        "200": {content: {text/html: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
+  /api/join-policy/privacy: {description: Not for generated clients. See http-api.md.}
+  /api/join-policy/terms: {description: Not for generated clients. See http-api.md.}
   /api/key/attest:
     post:
       operationId: AttestAgent
@@ -779,6 +739,11 @@ paths:
       summary: Posts a message in a channel
       description: 'Names, mentions and replies also need the scope messages:read. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:write']}]
+      parameters:
+        - name: Idempotency-Key
+          in: header
+          description: For 3 days, a request with the same value and the same token or webhook posts no second message.
+          schema: {type: string}
       requestBody:
         content:
           application/json: {schema: {$ref: '#/components/schemas/MessageRequest'}}
@@ -1160,16 +1125,7 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/SignInInfo'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
-  /api/sign-in/callback:
-    get:
-      operationId: SignInCallback
-      tags: [signin]
-      summary: Redirects the browser to the web app
-      description: 'Register it with the provider. Caller: anyone.'
-      security: []
-      responses:
-        "303": {description: See Other}
-        default: {$ref: '#/components/responses/Error'}
+  /api/sign-in/callback: {description: Not for generated clients. See http-api.md.}
   /api/sign-in/finish:
     post:
       operationId: FinishSignIn
@@ -1187,19 +1143,7 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/SignInFinished'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
-  /api/sign-in/logout:
-    post:
-      operationId: BackChannelLogout
-      tags: [signin]
-      summary: Receives the provider's logout token (OpenID Connect Back-Channel Logout 1.0)
-      description: 'Caller: anyone.'
-      security: []
-      requestBody: {content: {application/x-www-form-urlencoded: {}}, required: true}
-      responses:
-        "200":
-          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
-          description: OK
-        default: {$ref: '#/components/responses/Error'}
+  /api/sign-in/logout: {description: Not for generated clients. See http-api.md.}
   /api/sign-in/people:
     get:
       operationId: ListPeople
@@ -1270,16 +1214,7 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/SignInStarted'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
-  /api/sign-in/test/callback:
-    get:
-      operationId: SignInTestCallback
-      tags: [signin_trial]
-      summary: Shows the confirmation code
-      description: 'SignInCallback redirects the browser to it. Caller: anyone.'
-      security: []
-      responses:
-        "200": {content: {text/plain: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
+  /api/sign-in/test/callback: {description: Not for generated clients. See http-api.md.}
   /api/sign-in/test/finish:
     post:
       operationId: FinishSignInTest
@@ -1645,16 +1580,8 @@ paths:
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /assets/{file}:
-    get:
-      operationId: GetAsset
-      tags: [relay]
-      summary: Returns a file of the web app
-      description: 'Caller: anyone.'
-      security: []
-      parameters: [{name: file, in: path, required: true, schema: {type: string}}]
-      responses:
-        "200": {content: {'*/*': {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
+    description: Not for generated clients. See http-api.md.
+    parameters: [{name: file, in: path, required: true, schema: {type: string}}]
   /audit/checkpoint:
     get:
       operationId: GetAuditCheckpoint
@@ -1763,8 +1690,13 @@ paths:
       summary: Publishes an event
       description: 'A rejection is an error with the text of the OK message, except that a conflict, such as a repeated reaction, gets status 200. Caller: publisher.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:write']}]
+      parameters:
+        - name: Idempotency-Key
+          in: header
+          description: For 3 days, a request with the same value and the same token or webhook posts no second message.
+          schema: {type: string}
       requestBody:
-        content: {application/json: {schema: {$ref: '#/components/schemas/Event'}}}
+        content: {application/json: {schema: {$ref: '#/components/schemas/Submission'}}}
         required: true
       responses:
         "200":
@@ -1772,71 +1704,25 @@ paths:
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /git/{owner}/{repo}:
-    get:
-      operationId: OpenRepositoryPage
-      tags: [relay]
-      summary: Redirects a browser from a clone URL to the web app
-      description: 'It does not look up the repository. Caller: anyone.'
-      security: []
-      parameters:
-        - {name: owner, in: path, required: true, schema: {type: string}}
-        - {name: repo, in: path, required: true, schema: {type: string}}
-      responses:
-        "200": {content: {text/html: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
+    description: Not for generated clients. See http-api.md.
+    parameters:
+      - {name: owner, in: path, required: true, schema: {type: string}}
+      - {name: repo, in: path, required: true, schema: {type: string}}
   /git/{owner}/{repo}/git-receive-pack:
-    post:
-      operationId: PushGit
-      tags: [media]
-      summary: Receives a push
-      description: 'Caller: Git client.'
-      security:
-        - {nip98: []}
-        - {apiToken: [account]}
-        - {apiToken: ['repos:read']}
-        - {apiToken: ['repos:write']}
-      parameters:
-        - {name: owner, in: path, required: true, schema: {type: string}}
-        - {name: repo, in: path, required: true, schema: {type: string}}
-      requestBody: {content: {'*/*': {}}, required: true}
-      responses:
-        "200": {content: {'*/*': {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
+    description: Not for generated clients. See http-api.md.
+    parameters:
+      - {name: owner, in: path, required: true, schema: {type: string}}
+      - {name: repo, in: path, required: true, schema: {type: string}}
   /git/{owner}/{repo}/git-upload-pack:
-    post:
-      operationId: FetchGit
-      tags: [media]
-      summary: Serves a fetch
-      description: 'Caller: Git client.'
-      security:
-        - {nip98: []}
-        - {apiToken: [account]}
-        - {apiToken: ['repos:read']}
-        - {apiToken: ['repos:write']}
-      parameters:
-        - {name: owner, in: path, required: true, schema: {type: string}}
-        - {name: repo, in: path, required: true, schema: {type: string}}
-      requestBody: {content: {'*/*': {}}, required: true}
-      responses:
-        "200": {content: {'*/*': {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
+    description: Not for generated clients. See http-api.md.
+    parameters:
+      - {name: owner, in: path, required: true, schema: {type: string}}
+      - {name: repo, in: path, required: true, schema: {type: string}}
   /git/{owner}/{repo}/info/refs:
-    get:
-      operationId: ListGitRefs
-      tags: [media]
-      summary: Advertises a repository's references
-      description: 'Caller: Git client.'
-      security:
-        - {nip98: []}
-        - {apiToken: [account]}
-        - {apiToken: ['repos:read']}
-        - {apiToken: ['repos:write']}
-      parameters:
-        - {name: owner, in: path, required: true, schema: {type: string}}
-        - {name: repo, in: path, required: true, schema: {type: string}}
-      responses:
-        "200": {content: {'*/*': {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
+    description: Not for generated clients. See http-api.md.
+    parameters:
+      - {name: owner, in: path, required: true, schema: {type: string}}
+      - {name: repo, in: path, required: true, schema: {type: string}}
   /hooks/{id}:
     post:
       operationId: TriggerWorkflow
@@ -1845,23 +1731,18 @@ paths:
       description: 'The secret is in the header X-Webhook-Secret or in the parameter secret. Caller: holder of the secret.'
       security: []
       parameters: [{name: id, in: path, required: true, schema: {type: string}}]
-      requestBody: {content: {'*/*': {}}, required: true}
+      requestBody:
+        content:
+          application/json: {schema: {additionalProperties: true, type: object}}
+        required: true
       responses:
         "202":
           content: {application/json: {schema: {$ref: '#/components/schemas/Triggered'}}}
           description: Accepted
         default: {$ref: '#/components/responses/Error'}
   /huddle/{channel}/audio:
-    get:
-      operationId: OpenHuddleAudio
-      tags: [relay]
-      summary: Opens the audio WebSocket of a huddle
-      description: 'The client authenticates on the socket. Caller: anyone.'
-      security: []
-      parameters: [{name: channel, in: path, required: true, schema: {type: string}}]
-      responses:
-        "101": {description: Switching Protocols}
-        default: {$ref: '#/components/responses/Error'}
+    description: Not for generated clients. See http-api.md.
+    parameters: [{name: channel, in: path, required: true, schema: {type: string}}]
   /info:
     get:
       operationId: GetInfo
@@ -1870,19 +1751,14 @@ paths:
       description: 'Caller: anyone.'
       security: []
       responses:
-        "200": {content: {application/nostr+json: {}}, description: OK}
+        "200":
+          content:
+            application/nostr+json: {schema: {additionalProperties: true, type: object}}
+          description: OK
         default: {$ref: '#/components/responses/Error'}
   /invite/{code}:
-    get:
-      operationId: OpenInvitePage
-      tags: [relay]
-      summary: Returns instructions for joining, or redirects a browser to the web app
-      description: 'Caller: anyone.'
-      security: []
-      parameters: [{name: code, in: path, required: true, schema: {type: string}}]
-      responses:
-        "200": {content: {text/plain: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
+    description: Not for generated clients. See http-api.md.
+    parameters: [{name: code, in: path, required: true, schema: {type: string}}]
   /list/{pubkey}:
     get:
       operationId: ListBlobs
@@ -1909,31 +1785,8 @@ paths:
               schema: {items: {$ref: '#/components/schemas/Descriptor'}, type: array}
           description: OK
         default: {$ref: '#/components/responses/Error'}
-  /manifest.webmanifest:
-    get:
-      operationId: GetManifest
-      tags: [relay]
-      summary: Returns the web app's manifest
-      description: 'Caller: anyone.'
-      security: []
-      responses:
-        "200": {content: {application/manifest+json: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
-  /mcp:
-    post:
-      operationId: CallMCP
-      tags: [message]
-      summary: Serves the Model Context Protocol over streamable HTTP, without sessions
-      description: 'Each tool makes ordinary requests with the caller''s credential. Caller: member. Maximum body: 1024 KiB.'
-      security:
-        - {nip98: []}
-        - {apiToken: [account]}
-        - {apiToken: ['messages:read']}
-        - {apiToken: ['messages:write']}
-      requestBody: {content: {application/json: {}}, required: true}
-      responses:
-        "200": {content: {application/json: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
+  /manifest.webmanifest: {description: Not for generated clients. See http-api.md.}
+  /mcp: {description: Not for generated clients. See http-api.md.}
   /media:
     head:
       operationId: CheckMediaUpload
@@ -1950,7 +1803,9 @@ paths:
       summary: Stores an image or video without its metadata (BUD-05)
       description: 'Caller: Blossom client.'
       security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:write']}]
-      requestBody: {content: {'*/*': {}}, required: true}
+      requestBody:
+        content: {application/octet-stream: {schema: {format: binary, type: string}}}
+        required: true
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Descriptor'}}}
@@ -1963,7 +1818,9 @@ paths:
       summary: Stores media at the path that Buzz's clients use
       description: 'Caller: Blossom client.'
       security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:write']}]
-      requestBody: {content: {'*/*': {}}, required: true}
+      requestBody:
+        content: {application/octet-stream: {schema: {format: binary, type: string}}}
+        required: true
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Descriptor'}}}
@@ -1978,7 +1835,9 @@ paths:
       security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:read']}]
       parameters: [{name: blob, in: path, required: true, schema: {type: string}}]
       responses:
-        "200": {content: {'*/*': {}}, description: OK}
+        "200":
+          content: {application/octet-stream: {schema: {format: binary, type: string}}}
+          description: OK
         default: {$ref: '#/components/responses/Error'}
   /mirror:
     put:
@@ -2056,72 +1915,11 @@ paths:
               schema: {items: {$ref: '#/components/schemas/Restriction'}, type: array}
           description: OK
         default: {$ref: '#/components/responses/Error'}
-  /oauth/authorize:
-    get:
-      operationId: OpenConsent
-      tags: [oauth]
-      summary: Is the authorization endpoint
-      description: 'It redirects to the web app''s consent page. Caller: anyone.'
-      security: []
-      responses:
-        "303": {description: See Other}
-        default: {$ref: '#/components/responses/Error'}
-  /oauth/device:
-    post:
-      operationId: AuthorizeDevice
-      tags: [session]
-      summary: Starts a login
-      description: 'The form has the device''s label in "name", and a one-time public key in "recipient". Caller: anyone. Maximum body: 1 KiB.'
-      security: []
-      requestBody: {content: {application/x-www-form-urlencoded: {}}, required: true}
-      responses:
-        "200":
-          content:
-            application/json: {schema: {$ref: '#/components/schemas/DeviceAuthorization'}}
-          description: OK
-        default: {$ref: '#/components/responses/Error'}
-  /oauth/register:
-    post:
-      operationId: RegisterClient
-      tags: [oauth]
-      summary: Registers a public client (RFC 7591)
-      description: 'It stores nothing, because the ID holds the client''s name and redirect URIs. Caller: anyone. Maximum body: 8 KiB.'
-      security: []
-      requestBody:
-        content: {application/json: {schema: {$ref: '#/components/schemas/OAuthClient'}}}
-        required: true
-      responses:
-        "201":
-          content:
-            application/json: {schema: {$ref: '#/components/schemas/RegisteredClient'}}
-          description: Created
-        default: {$ref: '#/components/responses/Error'}
-  /oauth/revoke:
-    post:
-      operationId: RevokeGrant
-      tags: [oauth]
-      summary: Revokes the grant of the access or refresh token in the form's "token" (RFC 7009)
-      description: 'Caller: anyone. Maximum body: 8 KiB.'
-      security: []
-      requestBody: {content: {application/x-www-form-urlencoded: {}}, required: true}
-      responses:
-        "200":
-          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
-          description: OK
-        default: {$ref: '#/components/responses/Error'}
-  /oauth/token:
-    post:
-      operationId: OAuthToken
-      tags: [session]
-      summary: Redeems a device code, an authorization code or a refresh token
-      description: 'Its errors have the form of RFC 6749. Caller: anyone. Maximum body: 8 KiB.'
-      security: []
-      requestBody: {content: {application/x-www-form-urlencoded: {}}, required: true}
-      responses:
-        "200":
-          content: {application/json: {schema: {$ref: '#/components/schemas/OAuthGrant'}}}
-          description: OK
-        default: {$ref: '#/components/responses/Error'}
+  /oauth/authorize: {description: Not for generated clients. See http-api.md.}
+  /oauth/device: {description: Not for generated clients. See http-api.md.}
+  /oauth/register: {description: Not for generated clients. See http-api.md.}
+  /oauth/revoke: {description: Not for generated clients. See http-api.md.}
+  /oauth/token: {description: Not for generated clients. See http-api.md.}
   /operator/clock/confirm:
     post:
       operationId: ConfirmClock
@@ -2838,26 +2636,8 @@ paths:
           content: {application/json: {schema: {type: object}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
-  /pair:
-    get:
-      operationId: OpenPairing
-      tags: [relay]
-      summary: Opens a WebSocket for device pairing
-      description: 'Caller: anyone.'
-      security: []
-      responses:
-        "101": {description: Switching Protocols}
-        default: {$ref: '#/components/responses/Error'}
-  /privacy:
-    get:
-      operationId: GetPrivacy
-      tags: [invite]
-      summary: Returns the privacy policy as a page
-      description: 'Caller: anyone.'
-      security: []
-      responses:
-        "200": {content: {text/html: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
+  /pair: {description: Not for generated clients. See http-api.md.}
+  /privacy: {description: Not for generated clients. See http-api.md.}
   /query:
     post:
       operationId: QueryEvents
@@ -2892,59 +2672,8 @@ paths:
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /scim/v2/{path}:
-    delete:
-      operationId: DeleteSCIM
-      tags: [group]
-      summary: Deletes a user or group
-      description: 'Caller: owner. Maximum body: 1024 KiB.'
-      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [scim]}]
-      parameters: [{name: path, in: path, required: true, schema: {type: string}}]
-      responses:
-        "200": {content: {application/scim+json: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
-    get:
-      operationId: ReadSCIM
-      tags: [group]
-      summary: Reads users, groups or the service's description
-      description: 'Caller: owner. Maximum body: 1024 KiB.'
-      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [scim]}]
-      parameters: [{name: path, in: path, required: true, schema: {type: string}}]
-      responses:
-        "200": {content: {application/scim+json: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
-    patch:
-      operationId: PatchSCIM
-      tags: [group]
-      summary: Changes a user or group
-      description: 'Caller: owner. Maximum body: 1024 KiB.'
-      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [scim]}]
-      parameters: [{name: path, in: path, required: true, schema: {type: string}}]
-      requestBody: {content: {application/scim+json: {}}, required: true}
-      responses:
-        "200": {content: {application/scim+json: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
-    post:
-      operationId: CreateSCIM
-      tags: [group]
-      summary: Creates a user or group, or searches
-      description: 'Caller: owner. Maximum body: 1024 KiB.'
-      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [scim]}]
-      parameters: [{name: path, in: path, required: true, schema: {type: string}}]
-      requestBody: {content: {application/scim+json: {}}, required: true}
-      responses:
-        "200": {content: {application/scim+json: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
-    put:
-      operationId: ReplaceSCIM
-      tags: [group]
-      summary: Replaces a user or group
-      description: 'Caller: owner. Maximum body: 1024 KiB.'
-      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [scim]}]
-      parameters: [{name: path, in: path, required: true, schema: {type: string}}]
-      requestBody: {content: {application/scim+json: {}}, required: true}
-      responses:
-        "200": {content: {application/scim+json: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
+    description: Not for generated clients. See http-api.md.
+    parameters: [{name: path, in: path, required: true, schema: {type: string}}]
   /search:
     post:
       operationId: SearchText
@@ -2961,47 +2690,11 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/SearchPage'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
-  /sw.js:
-    get:
-      operationId: GetServiceWorker
-      tags: [relay]
-      summary: Returns the web app's service worker
-      description: 'Caller: anyone.'
-      security: []
-      responses:
-        "200": {content: {text/javascript: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
-  /terms:
-    get:
-      operationId: GetTerms
-      tags: [invite]
-      summary: Returns the terms of use as a page
-      description: 'Caller: anyone.'
-      security: []
-      responses:
-        "200": {content: {text/html: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
+  /sw.js: {description: Not for generated clients. See http-api.md.}
+  /terms: {description: Not for generated clients. See http-api.md.}
   /unsubscribe/{token}:
-    get:
-      operationId: ConfirmUnsubscribe
-      tags: [notification]
-      summary: Returns the form that unsubscribes
-      description: 'It changes nothing, because mail scanners follow links. Caller: holder of the secret.'
-      security: []
-      parameters: [{name: token, in: path, required: true, schema: {type: string}}]
-      responses:
-        "200": {content: {text/html: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
-    post:
-      operationId: Unsubscribe
-      tags: [notification]
-      summary: Stops email
-      description: 'It serves ConfirmUnsubscribe''s form and a mail client''s one-click request (RFC 8058). Caller: holder of the secret.'
-      security: []
-      parameters: [{name: token, in: path, required: true, schema: {type: string}}]
-      responses:
-        "200": {content: {text/html: {}}, description: OK}
-        default: {$ref: '#/components/responses/Error'}
+    description: Not for generated clients. See http-api.md.
+    parameters: [{name: token, in: path, required: true, schema: {type: string}}]
   /upload:
     head:
       operationId: CheckUpload
@@ -3018,7 +2711,9 @@ paths:
       summary: Stores a file unchanged (BUD-02)
       description: 'Caller: Blossom client.'
       security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:write']}]
-      requestBody: {content: {'*/*': {}}, required: true}
+      requestBody:
+        content: {application/octet-stream: {schema: {format: binary, type: string}}}
+        required: true
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Descriptor'}}}
@@ -3031,10 +2726,18 @@ paths:
       summary: Posts a message
       description: 'The secret, or a signature with it, is in a header. Caller: holder of the secret.'
       security: []
-      parameters: [{name: id, in: path, required: true, schema: {type: string}}]
-      requestBody: {content: {'*/*': {}}, required: true}
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}}
+        - name: Idempotency-Key
+          in: header
+          description: For 3 days, a request with the same value and the same token or webhook posts no second message.
+          schema: {type: string}
+      requestBody:
+        content:
+          application/json: {schema: {additionalProperties: true, type: object}}
+        required: true
       responses:
-        "200": {content: {text/plain: {}}, description: OK}
+        "200": {content: {text/plain: {schema: {type: string}}}, description: OK}
         default: {$ref: '#/components/responses/Error'}
   /webhooks/{id}/{secret}:
     post:
@@ -3046,9 +2749,16 @@ paths:
       parameters:
         - {name: id, in: path, required: true, schema: {type: string}}
         - {name: secret, in: path, required: true, schema: {type: string}}
-      requestBody: {content: {'*/*': {}}, required: true}
+        - name: Idempotency-Key
+          in: header
+          description: For 3 days, a request with the same value and the same token or webhook posts no second message.
+          schema: {type: string}
+      requestBody:
+        content:
+          application/json: {schema: {additionalProperties: true, type: object}}
+        required: true
       responses:
-        "200": {content: {text/plain: {}}, description: OK}
+        "200": {content: {text/plain: {schema: {type: string}}}, description: OK}
         default: {$ref: '#/components/responses/Error'}
   /workflows/validate:
     post:
@@ -3058,7 +2768,7 @@ paths:
       description: 'Caller: member. Maximum body: 64 KiB.'
       security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
-        content: {application/yaml: {schema: {type: string}}}
+        content: {application/octet-stream: {schema: {format: binary, type: string}}}
         required: true
       responses:
         "200":
@@ -3270,7 +2980,9 @@ paths:
       security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:read']}]
       parameters: [{name: blob, in: path, required: true, schema: {type: string}}]
       responses:
-        "200": {content: {'*/*': {}}, description: OK}
+        "200":
+          content: {application/octet-stream: {schema: {format: binary, type: string}}}
+          description: OK
         default: {$ref: '#/components/responses/Error'}
 components:
   responses:
@@ -3295,6 +3007,7 @@ components:
           type: array
           description: keys starts with the person's current key.
         account:
+          $comment: Any JSON value.
           description: account has the membership, company account, channels, groups, credentials, agents and notification settings. It has no secrets. It is meant for people to read, so its fields can change.
       type: object
       required: [community_id, keys, account]
@@ -4152,16 +3865,6 @@ components:
       type: object
       required: [id, name, created_at, failing]
       description: Device is a registered push subscription, without its secrets.
-    DeviceAuthorization:
-      properties:
-        device_code: {type: string}
-        user_code: {type: string}
-        verification_uri: {type: string}
-        expires_in: {type: integer, description: expires_in and interval are in seconds.}
-        interval: {type: integer}
-      type: object
-      required: [device_code, user_code, verification_uri, expires_in, interval]
-      description: DeviceAuthorization is the response of RFC 8628, section 3.2. It has no link that includes the user code, because anyone could send such a link to a victim.
     Diff:
       properties:
         base:
@@ -4291,7 +3994,7 @@ components:
       description: Event is the form of a signed event (NIP-01). Go programs decode one with package wire.
     EventExportPage:
       properties:
-        events: {items: true, type: array}
+        events: {items: {$comment: Any JSON value.}, type: array}
         next: {type: integer, description: next is 0 after the last page.}
       type: object
       required: [events, next]
@@ -4357,7 +4060,6 @@ components:
           contentEncoding: base64
           description: data starts at the query's offset, and is in base64.
       type: object
-      required: [data]
       description: FileExportChunk is a part of a file.
     Fragment:
       properties: {text: {type: string}, match: {type: boolean}}
@@ -4494,7 +4196,7 @@ components:
       description: HoldPage holds up to 1,000 records, or about 2 MiB.
     HoldRecord:
       properties:
-        event: true
+        event: {$comment: Any JSON value.}
         received_at: {type: string, format: date-time}
         deleted_at:
           type: string
@@ -4700,21 +4402,6 @@ components:
           description: key is the caller's hex secret key, encrypted from the caller to Login.Recipient (NIP-44). Only a browser that holds the key sends it, because the relay cannot sign for that person.
       type: object
       description: LoginApproval approves the login with a user code.
-    ManagementCall:
-      properties: {method: {type: string}, params: {items: true, type: array}}
-      type: object
-      required: [method]
-      description: ManagementCall is a NIP-86 request. Unknown fields are ignored.
-    ManagementResult:
-      properties:
-        result: true
-        admitted_by:
-          type: string
-          pattern: ^[0-9a-f]{64}$
-          description: admitted_by extends NIP-86. It is the owner through which a removed agent still has access (NIP-OA).
-      type: object
-      required: [result]
-      description: ManagementResult is a NIP-86 response.
     Mark:
       properties:
         channel: {type: string}
@@ -4789,14 +4476,16 @@ components:
       description: MergeRequest describes a merge.
     MessageRequest:
       properties:
-        channel: {type: string, description: channel is a channel's ID or name.}
+        channel:
+          type: string
+          description: channel is a channel's ID or name. Prefer the ID, because anyone can give the name to another channel.
         text:
           type: string
           description: text is Markdown. The relay adds a p tag for each @Name in the text.
         reply_to:
           type: string
           pattern: ^[0-9a-f]{64}$
-          description: reply_to is the ID of a message in the channel.
+          description: reply_to is the ID of a message in the channel. The new message joins its thread, and mentions its author.
       type: object
       required: [channel, text]
       description: MessageRequest describes a message to post.
@@ -4913,33 +4602,6 @@ components:
         - `all` adds every top-level message to Mentions.
         - `mentions` covers mentions, keywords, approval requests and replies in followed threads.
         - `none` mutes the channel.
-    OAuthClient:
-      properties:
-        client_name: {type: string}
-        redirect_uris:
-          items: {type: string}
-          type: array
-          description: redirect_uris use https, http on a loopback address, or an app's own scheme (RFC 8252).
-      type: object
-      required: [redirect_uris]
-      description: OAuthClient is a client's registration metadata. Other fields of RFC 7591 are ignored.
-    OAuthGrant:
-      properties:
-        access_token: {type: string}
-        token_type: {type: string}
-        expires_in: {type: integer, description: expires_in is in seconds.}
-        refresh_token:
-          type: string
-          description: refresh_token and scope, which is separated by spaces, are set for an assistant.
-        scope: {type: string}
-        pubkey:
-          type: string
-          pattern: ^[0-9a-f]{64}$
-          description: pubkey is the key that the token acts for.
-        key: {type: string, description: key is LoginApproval.Key.}
-      type: object
-      required: [access_token, token_type, expires_in, pubkey]
-      description: OAuthGrant is the response of RFC 6749, section 5.1.
     OAuthMetadata:
       properties:
         issuer: {type: string}
@@ -5384,27 +5046,6 @@ components:
       type: object
       required: [marks]
       description: ReadUpdate moves read positions. It is also the content of a kind 20078 event.
-    RegisteredClient:
-      properties:
-        client_id: {type: string}
-        client_name: {type: string}
-        redirect_uris:
-          items: {type: string}
-          type: array
-          description: redirect_uris use https, http on a loopback address, or an app's own scheme (RFC 8252).
-        token_endpoint_auth_method:
-          type: string
-          description: token_endpoint_auth_method is always "none".
-        grant_types: {items: {type: string}, type: array}
-        response_types: {items: {type: string}, type: array}
-      type: object
-      required:
-        - client_id
-        - redirect_uris
-        - token_endpoint_auth_method
-        - grant_types
-        - response_types
-      description: RegisteredClient is the response of RFC 7591, section 3.2.1.
     ReindexProgress:
       properties: {scanned: {type: integer}, done: {type: boolean}}
       type: object
@@ -6073,6 +5714,20 @@ components:
       type: object
       required: [step_id, status]
       description: StepResult is the trace entry of one step. Times are in Unix seconds.
+    Submission:
+      properties:
+        id: {type: string, pattern: '^[0-9a-f]{64}$'}
+        pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+        created_at:
+          type: integer
+          description: created_at is in Unix seconds. The relay dates a bearer token's message if it has none, or has an Idempotency-Key.
+        kind: {type: integer}
+        tags: {items: {items: {type: string}, type: array}, type: array}
+        content: {type: string}
+        sig: {type: string, pattern: '^[0-9a-f]{128}$'}
+      type: object
+      required: [kind, tags, content]
+      description: Submission is the form of an event to publish. With a bearer token, it needs only kind, tags and content. Any other caller must send all fields.
     Tag: {items: {type: string}, type: array}
     Tags: {items: {$ref: '#/components/schemas/Tag'}, type: array}
     TestEmail:

@@ -21,11 +21,11 @@ import (
 type object = map[string]any
 
 type document struct {
-	OpenAPI    string                           `json:"openapi"`
-	Info       object                           `json:"info"`
-	Servers    []object                         `json:"servers"`
-	Paths      map[string]map[string]*operation `json:"paths"`
-	Components object                           `json:"components"`
+	OpenAPI    string            `json:"openapi"`
+	Info       object            `json:"info"`
+	Servers    []object          `json:"servers"`
+	Paths      map[string]object `json:"paths"`
+	Components object            `json:"components"`
 }
 
 type operation struct {
@@ -62,20 +62,28 @@ func newDocument(src *source, version string) (json.RawMessage, error) {
 			"description": "The hostname selects the community. See http-api.md for authentication and errors.",
 		},
 		Servers: []object{{"url": "http://localhost:3000"}},
-		Paths:   map[string]map[string]*operation{},
+		Paths:   map[string]object{},
 	}
 	for _, route := range api.Routes() {
 		if route.Caller == api.Internal {
+			continue
+		}
+		if doc.Paths[route.Path()] == nil {
+			doc.Paths[route.Path()] = object{}
+		}
+		item := doc.Paths[route.Path()]
+		if !suitsGeneratedClients(route) { // the path stays, so that the compiler checks the web app's links to it
+			item["description"] = "Not for generated clients. See http-api.md."
+			if list := parameters(s, route); len(list) > 0 {
+				item["parameters"] = list
+			}
 			continue
 		}
 		op, err := newOperation(s, route)
 		if err != nil {
 			return nil, err
 		}
-		if doc.Paths[route.Path()] == nil {
-			doc.Paths[route.Path()] = map[string]*operation{}
-		}
-		doc.Paths[route.Path()][strings.ToLower(route.Method())] = op
+		item[strings.ToLower(route.Method())] = op
 	}
 	failure := object{"description": "An error.", "content": content(s, reflect.TypeFor[api.Error](), "")}
 	doc.Components = object{
@@ -83,6 +91,18 @@ func newDocument(src *source, version string) (json.RawMessage, error) {
 	}
 	data, err := json.Marshal(doc)
 	return bytes.ReplaceAll(data, []byte(definitions), []byte("#/components/schemas/")), err
+}
+
+// suitsGeneratedClients is false for pages, sockets, and the protocols that have their own clients and errors,
+// such as Git, SCIM, OAuth, MCP and NIP-86.
+func suitsGeneratedClients(route *api.Route) bool {
+	switch route {
+	case api.Manage.Route:
+		return false
+	case api.GetInfo, api.ResolveName, api.PostWebhook, api.PostWebhookWithSecret, api.TriggerWorkflow:
+		return true
+	}
+	return !route.Raw || route.Caller == api.BlossomClient
 }
 
 func newOperation(s *schemas, route *api.Route) (*operation, error) {
@@ -104,7 +124,7 @@ func newOperation(s *schemas, route *api.Route) (*operation, error) {
 	}
 	status := cmp.Or(route.Status, http.StatusOK)
 	success := object{"description": http.StatusText(status)}
-	if status/100 == 2 && route.Method() != http.MethodHead {
+	if route.Method() != http.MethodHead {
 		success["content"] = content(s, route.Out, route.Produces)
 	}
 	op.Responses[strconv.Itoa(status)] = success
@@ -159,12 +179,25 @@ func parameters(s *schemas, route *api.Route) (list []parameter) {
 			list = append(list, parameter{Name: match[1], In: "path", Required: true, Schema: s.of(reflect.TypeFor[string]())})
 		}
 	}
+	if route.AcceptsIdempotencyKey {
+		list = append(list, parameter{
+			Name: api.IdempotencyKeyHeader, In: "header", Schema: s.of(reflect.TypeFor[string]()),
+			Description: "For 3 days, a request with the same value and the same token or webhook posts no second message.",
+		})
+	}
 	return list
 }
 
+// content describes a body as JSON, text or a file, because generators omit an operation with any other type.
 func content(s *schemas, t reflect.Type, mediaType string) object {
-	if t == reflect.TypeFor[api.Stream]() {
-		return object{cmp.Or(mediaType, "*/*"): object{}}
+	if t != reflect.TypeFor[api.Stream]() && mediaType == "" {
+		return object{"application/json": object{"schema": s.of(t)}}
 	}
-	return object{cmp.Or(mediaType, "application/json"): object{"schema": s.of(t)}}
+	switch {
+	case strings.HasSuffix(mediaType, "json"):
+		return object{mediaType: object{"schema": object{"type": "object", "additionalProperties": true}}}
+	case strings.HasPrefix(mediaType, "text/"):
+		return object{mediaType: object{"schema": object{"type": "string"}}}
+	}
+	return object{"application/octet-stream": object{"schema": object{"type": "string", "format": "binary"}}}
 }

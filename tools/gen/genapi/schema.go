@@ -53,7 +53,8 @@ func (s *schemas) special(t reflect.Type) *jsonschema.Schema {
 	case uuid.UUID:
 		return &jsonschema.Schema{Type: "string", Format: "uuid"}
 	case json.RawMessage:
-		return &jsonschema.Schema{}
+		// The library writes a zero schema as true, which some generators refuse.
+		return &jsonschema.Schema{Comments: "Any JSON value."}
 	case api.Filter:
 		return &jsonschema.Schema{Type: "object", AdditionalProperties: jsonschema.TrueSchema}
 	}

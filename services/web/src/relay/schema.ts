@@ -11,17 +11,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /**
-         * Opens a WebSocket, or returns the NIP-11 document or the web app
-         * @description Caller: anyone.
-         */
-        get: operations["OpenRelay"];
+        get?: never;
         put?: never;
-        /**
-         * Calls a method of the relay management API (NIP-86)
-         * @description Only supportedmethods is open to all members. Caller: moderator. Maximum body: 32 KiB.
-         */
-        post: operations["Manage"];
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -603,11 +595,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /**
-         * Returns the privacy policy at the path that Buzz's clients open
-         * @description Caller: anyone.
-         */
-        get: operations["GetBuzzPrivacy"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -623,11 +611,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /**
-         * Returns the terms of use at the path that Buzz's clients open
-         * @description Caller: anyone.
-         */
-        get: operations["GetBuzzTerms"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -1227,11 +1211,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /**
-         * Redirects the browser to the web app
-         * @description Register it with the provider. Caller: anyone.
-         */
-        get: operations["SignInCallback"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -1269,11 +1249,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /**
-         * Receives the provider's logout token (OpenID Connect Back-Channel Logout 1.0)
-         * @description Caller: anyone.
-         */
-        post: operations["BackChannelLogout"];
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -1355,11 +1331,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /**
-         * Shows the confirmation code
-         * @description SignInCallback redirects the browser to it. Caller: anyone.
-         */
-        get: operations["SignInTestCallback"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -1784,14 +1756,12 @@ export interface paths {
         parameters: {
             query?: never;
             header?: never;
-            path?: never;
+            path: {
+                file: string;
+            };
             cookie?: never;
         };
-        /**
-         * Returns a file of the web app
-         * @description Caller: anyone.
-         */
-        get: operations["GetAsset"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -1904,14 +1874,13 @@ export interface paths {
         parameters: {
             query?: never;
             header?: never;
-            path?: never;
+            path: {
+                owner: string;
+                repo: string;
+            };
             cookie?: never;
         };
-        /**
-         * Redirects a browser from a clone URL to the web app
-         * @description It does not look up the repository. Caller: anyone.
-         */
-        get: operations["OpenRepositoryPage"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -1924,16 +1893,15 @@ export interface paths {
         parameters: {
             query?: never;
             header?: never;
-            path?: never;
+            path: {
+                owner: string;
+                repo: string;
+            };
             cookie?: never;
         };
         get?: never;
         put?: never;
-        /**
-         * Receives a push
-         * @description Caller: Git client.
-         */
-        post: operations["PushGit"];
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -1944,16 +1912,15 @@ export interface paths {
         parameters: {
             query?: never;
             header?: never;
-            path?: never;
+            path: {
+                owner: string;
+                repo: string;
+            };
             cookie?: never;
         };
         get?: never;
         put?: never;
-        /**
-         * Serves a fetch
-         * @description Caller: Git client.
-         */
-        post: operations["FetchGit"];
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -1964,14 +1931,13 @@ export interface paths {
         parameters: {
             query?: never;
             header?: never;
-            path?: never;
+            path: {
+                owner: string;
+                repo: string;
+            };
             cookie?: never;
         };
-        /**
-         * Advertises a repository's references
-         * @description Caller: Git client.
-         */
-        get: operations["ListGitRefs"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -2004,14 +1970,12 @@ export interface paths {
         parameters: {
             query?: never;
             header?: never;
-            path?: never;
+            path: {
+                channel: string;
+            };
             cookie?: never;
         };
-        /**
-         * Opens the audio WebSocket of a huddle
-         * @description The client authenticates on the socket. Caller: anyone.
-         */
-        get: operations["OpenHuddleAudio"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -2044,14 +2008,12 @@ export interface paths {
         parameters: {
             query?: never;
             header?: never;
-            path?: never;
+            path: {
+                code: string;
+            };
             cookie?: never;
         };
-        /**
-         * Returns instructions for joining, or redirects a browser to the web app
-         * @description Caller: anyone.
-         */
-        get: operations["OpenInvitePage"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -2087,11 +2049,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /**
-         * Returns the web app's manifest
-         * @description Caller: anyone.
-         */
-        get: operations["GetManifest"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -2109,11 +2067,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /**
-         * Serves the Model Context Protocol over streamable HTTP, without sessions
-         * @description Each tool makes ordinary requests with the caller's credential. Caller: member. Maximum body: 1024 KiB.
-         */
-        post: operations["CallMCP"];
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -2271,11 +2225,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /**
-         * Is the authorization endpoint
-         * @description It redirects to the web app's consent page. Caller: anyone.
-         */
-        get: operations["OpenConsent"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -2293,11 +2243,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /**
-         * Starts a login
-         * @description The form has the device's label in "name", and a one-time public key in "recipient". Caller: anyone. Maximum body: 1 KiB.
-         */
-        post: operations["AuthorizeDevice"];
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -2313,11 +2259,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /**
-         * Registers a public client (RFC 7591)
-         * @description It stores nothing, because the ID holds the client's name and redirect URIs. Caller: anyone. Maximum body: 8 KiB.
-         */
-        post: operations["RegisterClient"];
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -2333,11 +2275,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /**
-         * Revokes the grant of the access or refresh token in the form's "token" (RFC 7009)
-         * @description Caller: anyone. Maximum body: 8 KiB.
-         */
-        post: operations["RevokeGrant"];
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -2353,11 +2291,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /**
-         * Redeems a device code, an authorization code or a refresh token
-         * @description Its errors have the form of RFC 6749. Caller: anyone. Maximum body: 8 KiB.
-         */
-        post: operations["OAuthToken"];
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -3103,11 +3037,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /**
-         * Opens a WebSocket for device pairing
-         * @description Caller: anyone.
-         */
-        get: operations["OpenPairing"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -3123,11 +3053,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /**
-         * Returns the privacy policy as a page
-         * @description Caller: anyone.
-         */
-        get: operations["GetPrivacy"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -3180,36 +3106,18 @@ export interface paths {
         parameters: {
             query?: never;
             header?: never;
-            path?: never;
+            path: {
+                path: string;
+            };
             cookie?: never;
         };
-        /**
-         * Reads users, groups or the service's description
-         * @description Caller: owner. Maximum body: 1024 KiB.
-         */
-        get: operations["ReadSCIM"];
-        /**
-         * Replaces a user or group
-         * @description Caller: owner. Maximum body: 1024 KiB.
-         */
-        put: operations["ReplaceSCIM"];
-        /**
-         * Creates a user or group, or searches
-         * @description Caller: owner. Maximum body: 1024 KiB.
-         */
-        post: operations["CreateSCIM"];
-        /**
-         * Deletes a user or group
-         * @description Caller: owner. Maximum body: 1024 KiB.
-         */
-        delete: operations["DeleteSCIM"];
+        get?: never;
+        put?: never;
+        post?: never;
+        delete?: never;
         options?: never;
         head?: never;
-        /**
-         * Changes a user or group
-         * @description Caller: owner. Maximum body: 1024 KiB.
-         */
-        patch: operations["PatchSCIM"];
+        patch?: never;
         trace?: never;
     };
     "/search": {
@@ -3239,11 +3147,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /**
-         * Returns the web app's service worker
-         * @description Caller: anyone.
-         */
-        get: operations["GetServiceWorker"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -3259,11 +3163,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /**
-         * Returns the terms of use as a page
-         * @description Caller: anyone.
-         */
-        get: operations["GetTerms"];
+        get?: never;
         put?: never;
         post?: never;
         delete?: never;
@@ -3276,20 +3176,14 @@ export interface paths {
         parameters: {
             query?: never;
             header?: never;
-            path?: never;
+            path: {
+                token: string;
+            };
             cookie?: never;
         };
-        /**
-         * Returns the form that unsubscribes
-         * @description It changes nothing, because mail scanners follow links. Caller: holder of the secret.
-         */
-        get: operations["ConfirmUnsubscribe"];
+        get?: never;
         put?: never;
-        /**
-         * Stops email
-         * @description It serves ConfirmUnsubscribe's form and a mail client's one-click request (RFC 8058). Caller: holder of the secret.
-         */
-        post: operations["Unsubscribe"];
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -4163,15 +4057,6 @@ export interface components {
             /** @description failing is set if the push service did not accept the latest notification. */
             failing: boolean;
         };
-        /** @description DeviceAuthorization is the response of RFC 8628, section 3.2. It has no link that includes the user code, because anyone could send such a link to a victim. */
-        DeviceAuthorization: {
-            device_code: string;
-            user_code: string;
-            verification_uri: string;
-            /** @description expires_in and interval are in seconds. */
-            expires_in: number;
-            interval: number;
-        };
         /** @description Diff is the change that a commit made, or that a merge would make. Its patches total at most 1 MiB and 10,000 lines, and one file may use a fifth of that. */
         Diff: {
             /** @description base is the ID of the commit that the change applies to. It is empty if head has no parent. */
@@ -4307,7 +4192,7 @@ export interface components {
             /** @description file is absent after the last file. */
             file?: components["schemas"]["ExportedFile"];
             /** @description data starts at the query's offset, and is in base64. */
-            data: string;
+            data?: string;
         };
         /** @description Fragment is a part of a snippet. */
         Fragment: {
@@ -4555,17 +4440,6 @@ export interface components {
             /** @description key is the caller's hex secret key, encrypted from the caller to Login.Recipient (NIP-44). Only a browser that holds the key sends it, because the relay cannot sign for that person. */
             key?: string;
         };
-        /** @description ManagementCall is a NIP-86 request. Unknown fields are ignored. */
-        ManagementCall: {
-            method: string;
-            params?: unknown[];
-        };
-        /** @description ManagementResult is a NIP-86 response. */
-        ManagementResult: {
-            result: unknown;
-            /** @description admitted_by extends NIP-86. It is the owner through which a removed agent still has access (NIP-OA). */
-            admitted_by?: string;
-        };
         /** @description Mark moves a read position. */
         Mark: {
             channel: string;
@@ -4618,11 +4492,11 @@ export interface components {
         };
         /** @description MessageRequest describes a message to post. */
         MessageRequest: {
-            /** @description channel is a channel's ID or name. */
+            /** @description channel is a channel's ID or name. Prefer the ID, because anyone can give the name to another channel. */
             channel: string;
             /** @description text is Markdown. The relay adds a p tag for each @Name in the text. */
             text: string;
-            /** @description reply_to is the ID of a message in the channel. */
+            /** @description reply_to is the ID of a message in the channel. The new message joins its thread, and mentions its author. */
             reply_to?: string;
         };
         /** @description MirrorRequest names the file to copy. */
@@ -4704,26 +4578,6 @@ export interface components {
          * @enum {string}
          */
         NotificationLevel: "default" | "all" | "mentions" | "none";
-        /** @description OAuthClient is a client's registration metadata. Other fields of RFC 7591 are ignored. */
-        OAuthClient: {
-            client_name?: string;
-            /** @description redirect_uris use https, http on a loopback address, or an app's own scheme (RFC 8252). */
-            redirect_uris: string[];
-        };
-        /** @description OAuthGrant is the response of RFC 6749, section 5.1. */
-        OAuthGrant: {
-            access_token: string;
-            token_type: string;
-            /** @description expires_in is in seconds. */
-            expires_in: number;
-            /** @description refresh_token and scope, which is separated by spaces, are set for an assistant. */
-            refresh_token?: string;
-            scope?: string;
-            /** @description pubkey is the key that the token acts for. */
-            pubkey: string;
-            /** @description key is LoginApproval.Key. */
-            key?: string;
-        };
         /** @description OAuthMetadata is the document of RFC 8414, section 2. */
         OAuthMetadata: {
             issuer: string;
@@ -5023,17 +4877,6 @@ export interface components {
             marks: components["schemas"]["Mark"][];
             /** @description client lets a device recognize its own updates. */
             client?: string;
-        };
-        /** @description RegisteredClient is the response of RFC 7591, section 3.2.1. */
-        RegisteredClient: {
-            client_id: string;
-            client_name?: string;
-            /** @description redirect_uris use https, http on a loopback address, or an app's own scheme (RFC 8252). */
-            redirect_uris: string[];
-            /** @description token_endpoint_auth_method is always "none". */
-            token_endpoint_auth_method: string;
-            grant_types: string[];
-            response_types: string[];
         };
         /** @description ReindexProgress describes the latest rebuild. */
         ReindexProgress: {
@@ -5482,6 +5325,17 @@ export interface components {
             attempts?: number;
             started_at?: number;
             completed_at?: number;
+        };
+        /** @description Submission is the form of an event to publish. With a bearer token, it needs only kind, tags and content. Any other caller must send all fields. */
+        Submission: {
+            id?: string;
+            pubkey?: string;
+            /** @description created_at is in Unix seconds. The relay dates a bearer token's message if it has none, or has an Idempotency-Key. */
+            created_at?: number;
+            kind: number;
+            tags: string[][];
+            content: string;
+            sig?: string;
         };
         Tag: string[];
         Tags: components["schemas"]["Tag"][];
@@ -5966,7 +5820,6 @@ export type Deletion = components['schemas']['Deletion'];
 export type DeletionRequest = components['schemas']['DeletionRequest'];
 export type Descriptor = components['schemas']['Descriptor'];
 export type Device = components['schemas']['Device'];
-export type DeviceAuthorization = components['schemas']['DeviceAuthorization'];
 export type Diff = components['schemas']['Diff'];
 export type Email = components['schemas']['Email'];
 export type EmailRequest = components['schemas']['EmailRequest'];
@@ -6004,8 +5857,6 @@ export type KeyRequest = components['schemas']['KeyRequest'];
 export type Keys = components['schemas']['Keys'];
 export type Login = components['schemas']['Login'];
 export type LoginApproval = components['schemas']['LoginApproval'];
-export type ManagementCall = components['schemas']['ManagementCall'];
-export type ManagementResult = components['schemas']['ManagementResult'];
 export type Mark = components['schemas']['Mark'];
 export type MemberPage = components['schemas']['MemberPage'];
 export type MemberRef = components['schemas']['MemberRef'];
@@ -6021,8 +5872,6 @@ export type NameLookup = components['schemas']['NameLookup'];
 export type NewInvite = components['schemas']['NewInvite'];
 export type NotificationAccount = components['schemas']['NotificationAccount'];
 export type NotificationLevel = components['schemas']['NotificationLevel'];
-export type OAuthClient = components['schemas']['OAuthClient'];
-export type OAuthGrant = components['schemas']['OAuthGrant'];
 export type OAuthMetadata = components['schemas']['OAuthMetadata'];
 export type OffboardMemberRequest = components['schemas']['OffboardMemberRequest'];
 export type OffboardRequest = components['schemas']['OffboardRequest'];
@@ -6057,7 +5906,6 @@ export type PushSubscription = components['schemas']['PushSubscription'];
 export type QuietHours = components['schemas']['QuietHours'];
 export type Quotas = components['schemas']['Quotas'];
 export type ReadUpdate = components['schemas']['ReadUpdate'];
-export type RegisteredClient = components['schemas']['RegisteredClient'];
 export type ReindexProgress = components['schemas']['ReindexProgress'];
 export type ReindexStarted = components['schemas']['ReindexStarted'];
 export type ReinstateRequest = components['schemas']['ReinstateRequest'];
@@ -6096,6 +5944,7 @@ export type SignInTest = components['schemas']['SignInTest'];
 export type SignInTestFinish = components['schemas']['SignInTestFinish'];
 export type Skip = components['schemas']['Skip'];
 export type StepResult = components['schemas']['StepResult'];
+export type Submission = components['schemas']['Submission'];
 export type Tag = components['schemas']['Tag'];
 export type Tags = components['schemas']['Tags'];
 export type TestEmail = components['schemas']['TestEmail'];
@@ -6140,52 +5989,6 @@ export type WorkflowState = components['schemas']['WorkflowState'];
 export type ResponseError = components['responses']['Error'];
 export type $defs = Record<string, never>;
 export interface operations {
-    OpenRelay: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "text/html": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    Manage: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/nostr+json+rpc": components["schemas"]["ManagementCall"];
-            };
-        };
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["ManagementResult"];
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
     ResolveName: {
         parameters: {
             query?: {
@@ -6203,7 +6006,9 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": unknown;
+                    "application/json": {
+                        [key: string]: unknown;
+                    };
                 };
             };
             default: components["responses"]["Error"];
@@ -7010,48 +6815,6 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
-    GetBuzzPrivacy: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "text/html": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    GetBuzzTerms: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "text/html": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
     AttestAgent: {
         parameters: {
             query?: never;
@@ -7327,7 +7090,10 @@ export interface operations {
     PostMessage: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description For 3 days, a request with the same value and the same token or webhook posts no second message. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -7890,25 +7656,6 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
-    SignInCallback: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description See Other */
-            303: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content?: never;
-            };
-            default: components["responses"]["Error"];
-        };
-    };
     FinishSignIn: {
         parameters: {
             query?: never;
@@ -7929,31 +7676,6 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["SignInFinished"];
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    BackChannelLogout: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/x-www-form-urlencoded": unknown;
-            };
-        };
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["Empty"];
                 };
             };
             default: components["responses"]["Error"];
@@ -8070,27 +7792,6 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["SignInStarted"];
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    SignInTestCallback: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "text/plain": unknown;
                 };
             };
             default: components["responses"]["Error"];
@@ -8654,29 +8355,6 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
-    GetAsset: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                file: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "*/*": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
     GetAuditCheckpoint: {
         parameters: {
             query?: never;
@@ -8797,13 +8475,16 @@ export interface operations {
     PublishEvent: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description For 3 days, a request with the same value and the same token or webhook posts no second message. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
         requestBody: {
             content: {
-                "application/json": components["schemas"]["Event"];
+                "application/json": components["schemas"]["Submission"];
             };
         };
         responses: {
@@ -8814,110 +8495,6 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Published"];
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    OpenRepositoryPage: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                owner: string;
-                repo: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "text/html": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    PushGit: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                owner: string;
-                repo: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "*/*": unknown;
-            };
-        };
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "*/*": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    FetchGit: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                owner: string;
-                repo: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "*/*": unknown;
-            };
-        };
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "*/*": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    ListGitRefs: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                owner: string;
-                repo: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "*/*": unknown;
                 };
             };
             default: components["responses"]["Error"];
@@ -8934,7 +8511,9 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "*/*": unknown;
+                "application/json": {
+                    [key: string]: unknown;
+                };
             };
         };
         responses: {
@@ -8946,27 +8525,6 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["Triggered"];
                 };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    OpenHuddleAudio: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                channel: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description Switching Protocols */
-            101: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content?: never;
             };
             default: components["responses"]["Error"];
         };
@@ -8986,30 +8544,9 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/nostr+json": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    OpenInvitePage: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                code: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "text/plain": unknown;
+                    "application/nostr+json": {
+                        [key: string]: unknown;
+                    };
                 };
             };
             default: components["responses"]["Error"];
@@ -9045,52 +8582,6 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
-    GetManifest: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/manifest+json": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    CallMCP: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": unknown;
-            };
-        };
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
     UploadMedia: {
         parameters: {
             query?: never;
@@ -9100,7 +8591,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "*/*": unknown;
+                "application/octet-stream": string;
             };
         };
         responses: {
@@ -9144,7 +8635,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "*/*": unknown;
+                "application/octet-stream": string;
             };
         };
         responses: {
@@ -9177,7 +8668,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "*/*": unknown;
+                    "application/octet-stream": string;
                 };
             };
             default: components["responses"]["Error"];
@@ -9277,125 +8768,6 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Restriction"][];
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    OpenConsent: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description See Other */
-            303: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content?: never;
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    AuthorizeDevice: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/x-www-form-urlencoded": unknown;
-            };
-        };
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["DeviceAuthorization"];
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    RegisterClient: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/json": components["schemas"]["OAuthClient"];
-            };
-        };
-        responses: {
-            /** @description Created */
-            201: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RegisteredClient"];
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    RevokeGrant: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/x-www-form-urlencoded": unknown;
-            };
-        };
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["Empty"];
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    OAuthToken: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/x-www-form-urlencoded": unknown;
-            };
-        };
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["OAuthGrant"];
                 };
             };
             default: components["responses"]["Error"];
@@ -10477,46 +9849,6 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
-    OpenPairing: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description Switching Protocols */
-            101: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content?: never;
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    GetPrivacy: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "text/html": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
     QueryEvents: {
         parameters: {
             query?: never;
@@ -10569,133 +9901,6 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
-    ReadSCIM: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                path: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/scim+json": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    ReplaceSCIM: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                path: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/scim+json": unknown;
-            };
-        };
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/scim+json": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    CreateSCIM: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                path: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/scim+json": unknown;
-            };
-        };
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/scim+json": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    DeleteSCIM: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                path: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/scim+json": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    PatchSCIM: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                path: string;
-            };
-            cookie?: never;
-        };
-        requestBody: {
-            content: {
-                "application/scim+json": unknown;
-            };
-        };
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/scim+json": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
     SearchText: {
         parameters: {
             query?: never;
@@ -10721,94 +9926,6 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
-    GetServiceWorker: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "text/javascript": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    GetTerms: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "text/html": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    ConfirmUnsubscribe: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                token: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "text/html": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
-    Unsubscribe: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                token: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description OK */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "text/html": unknown;
-                };
-            };
-            default: components["responses"]["Error"];
-        };
-    };
     UploadBlob: {
         parameters: {
             query?: never;
@@ -10818,7 +9935,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "*/*": unknown;
+                "application/octet-stream": string;
             };
         };
         responses: {
@@ -10856,7 +9973,10 @@ export interface operations {
     PostWebhook: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description For 3 days, a request with the same value and the same token or webhook posts no second message. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: string;
             };
@@ -10864,7 +9984,9 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "*/*": unknown;
+                "application/json": {
+                    [key: string]: unknown;
+                };
             };
         };
         responses: {
@@ -10874,7 +9996,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "text/plain": unknown;
+                    "text/plain": string;
                 };
             };
             default: components["responses"]["Error"];
@@ -10883,7 +10005,10 @@ export interface operations {
     PostWebhookWithSecret: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description For 3 days, a request with the same value and the same token or webhook posts no second message. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: string;
                 secret: string;
@@ -10892,7 +10017,9 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "*/*": unknown;
+                "application/json": {
+                    [key: string]: unknown;
+                };
             };
         };
         responses: {
@@ -10902,7 +10029,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "text/plain": unknown;
+                    "text/plain": string;
                 };
             };
             default: components["responses"]["Error"];
@@ -10917,7 +10044,7 @@ export interface operations {
         };
         requestBody: {
             content: {
-                "application/yaml": string;
+                "application/octet-stream": string;
             };
         };
         responses: {
@@ -11172,7 +10299,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "*/*": unknown;
+                    "application/octet-stream": string;
                 };
             };
             default: components["responses"]["Error"];
