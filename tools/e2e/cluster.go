@@ -57,6 +57,8 @@ type options struct {
 	replicas       map[string]int // by service; 1 if absent
 	traced, paired bool
 	debugLog       io.Writer
+	original       *Cluster
+	copied         *pgxpool.Pool
 }
 
 // Option configures a cluster.
@@ -90,6 +92,15 @@ func Configure(change func(*apiary.Config)) Option { return func(o *options) { c
 // DebugLog sends the nodes' logs to w instead of the test output, at debug level. w must be safe for
 // concurrent use.
 func DebugLog(w io.Writer) Option { return func(o *options) { o.debugLog = w } }
+
+// CopyOf runs the cluster on db, a copy of original's database, with original's settings and object store.
+func CopyOf(original *Cluster, db *pgxpool.Pool) Option {
+	return func(o *options) {
+		o.config = original.config
+		o.original = original
+		o.copied = db
+	}
+}
 
 // JoinTerms requires users to accept terms and confirm their age to claim an invite.
 func JoinTerms(markdown string) Option {
@@ -170,6 +181,11 @@ func newCluster(tb testing.TB, opts []Option) (*Cluster, options) {
 		nats: nats, database: pgtest.URL(tb), memory: rpc.NewMemory(), dataDir: tb.TempDir(),
 		logs: tb.Output(), logLevel: slog.LevelWarn, tracers: tracenoop.NewTracerProvider(), config: o.config,
 		db: pgtest.New(tb), keys: keys, lifetime: jobtest.Control(context.WithoutCancel(tb.Context()), tb),
+	}
+	if o.original != nil {
+		c.dataDir = o.original.dataDir
+		c.database = o.copied.Config().ConnString()
+		c.db = o.copied
 	}
 	if o.debugLog != nil {
 		c.logs = o.debugLog
