@@ -37,6 +37,24 @@ func TestMaintenance_DeletesExpiredEvents(t *testing.T) {
 		10*time.Millisecond)
 }
 
+// While the clock was ahead, a temporary ban looked expired, and that decision may be cached.
+func TestMaintenance_RechecksAccessAfterACorrectedClock(t *testing.T) {
+	h := newHarness(t)
+	community := h.createCommunity(h.start("one"), "one.example", open)
+	setClock := func(offset string) {
+		_, err := h.admin.Exec(t.Context(), `UPDATE public.apiary_clock
+			SET confirmed_at = now() + $1::text::interval, agreed_at = now() + $1::text::interval`, offset)
+		require.NoError(t, err)
+		require.NoError(t, jobtest.Settle(t))
+	}
+	require.NoError(t, jobtest.Settle(t))
+	before := h.aclVersion(community)
+	setClock("400 days")
+	require.Equal(t, before, h.aclVersion(community))
+	setClock("0 days")
+	require.Greater(t, h.aclVersion(community), before)
+}
+
 func TestMaintenance_RecreatesLostPresenceBucket(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)

@@ -83,6 +83,11 @@ func TestFindUsers_MatchesAnyWordOnce(t *testing.T) {
 	require.Equal(t, []string{"Gus", "Zoë Adams"}, find("Gus", ""), "a guest finds those who share a channel")
 	require.Empty(t, find("Al Stranger", ""))
 
+	for state, expiresAt := range map[string]int64{"expired": 2, "removed": -2} {
+		o.db.Exec(t, `UPDATE ingest.events SET expires_at = $1 WHERE kind = 0`, expiresAt)
+		require.Empty(t, find("Ann Anders", ""), state)
+	}
+
 	o.db.Exec(t, `DELETE FROM ingest.events WHERE kind = 0`)
 	require.Empty(t, find("Ann Anders", ""), "the index is not the authority")
 }

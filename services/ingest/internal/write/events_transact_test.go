@@ -54,6 +54,23 @@ func TestEmit_RollsBackOverBudget(t *testing.T) {
 	require.NoError(t, try(small/2))
 }
 
+func TestRevoke_AnnouncesANewVersion(t *testing.T) {
+	f := storetest.New(t)
+	revocations := f.RecordRevocations()
+	for name, revoke := range map[string]func(*txn.Tx) error{
+		"one key":  func(tx *txn.Tx) error { return tx.Revoke(t.Context(), nostrtest.PubKey("bob")) },
+		"all keys": func(tx *txn.Tx) error { return tx.RevokeAll(t.Context()) },
+	} {
+		*revocations = nil
+		want := f.ACLVersion(f.Community) + 1
+		_, err := f.Events.Modify(t.Context(), f.Community, nostr.PubKey{}, revoke)
+		require.NoError(t, err, name)
+		require.Equal(t, want, f.ACLVersion(f.Community), name)
+		require.Len(t, *revocations, 1, name)
+		require.Equal(t, want, (*revocations)[0].ACLVersion, name)
+	}
+}
+
 func TestTransact_LeavesConnectionsForBatches(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	other := f.NewCommunity("two.example", api.AccessOpen)
