@@ -84,6 +84,21 @@ func TestPrompt_OfAbsentAskerIsDropped(t *testing.T) {
 	}
 }
 
+func TestPrompt_IsDroppedOnceItHasExpired(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "team", "private")
+	agent := f.create("alice", api.AgentSettings{Name: "Helper"}, "team")
+	for _, queued := range []bool{false, true} {
+		prompt := f.MustSend("alice", nostr.KindChat, "team", mention(agent), nostrtest.Content("soon gone"))
+		if queued {
+			require.Len(t, f.turns("team"), 1)
+		}
+		f.Exec(`UPDATE ingest.events SET expires_at = 2 WHERE community_id = $1 AND id = $2`, prompt.ID[:])
+		f.ask("alice", agent, "team").finish("done") // fails if the expired message is claimed first
+	}
+}
+
 // An agent reads more channels than an assistant was granted, and can have a shell.
 func TestPrompt_OfAssistantIsIgnored(t *testing.T) {
 	t.Parallel()
