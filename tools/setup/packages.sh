@@ -10,6 +10,7 @@ need() { # program, package
 need make
 need git
 need curl
+need python3
 need node nodejs
 need npm
 tools/setup/web.sh chromium >/dev/null 2>&1 || need chromium

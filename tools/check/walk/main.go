@@ -7,6 +7,8 @@
 //
 //   - A word after "console" names a separate terminal. The block's last command may keep
 //     running, and later blocks with that name show its further output.
+//   - The line ^C interrupts a terminal's running command, and starts a new shell there.
+//   - A Python block with a file name after "python" is saved under that name.
 //   - <name> matches non-space characters and must have the same value throughout the page.
 //     <name:8> matches the first eight characters of that value.
 //   - <time> matches any time of day, with an optional date. "..." matches any number of lines.
@@ -26,6 +28,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -140,13 +143,14 @@ type walk struct {
 // runBlocks runs the blocks in order and returns the number of commands executed.
 func (w *walk) runBlocks(ctx context.Context, blocks []block, stdout io.Writer) (count int, err error) {
 	for _, b := range blocks {
-		t, err := w.terminal(b.terminal)
-		if err != nil {
-			return count, fmt.Errorf("%d: %w", b.line, err)
+		if b.file != "" {
+			if err := os.WriteFile(filepath.Join(w.dir, b.file), []byte(b.source), 0o600); err != nil {
+				return count, fmt.Errorf("%d: %w", b.line, err)
+			}
 		}
 		for i, step := range b.steps {
 			background := b.terminal != "" && i == len(b.steps)-1
-			if err := t.runStep(ctx, step, w.bindings, background); err != nil {
+			if err := w.runStep(ctx, b.terminal, step, background); err != nil {
 				return count, fmt.Errorf("%d: %w", step.line, err)
 			}
 			if step.command != "" {
@@ -155,6 +159,24 @@ func (w *walk) runBlocks(ctx context.Context, blocks []block, stdout io.Writer) 
 		}
 	}
 	return count, nil
+}
+
+// runStep runs s in the named terminal.
+func (w *walk) runStep(ctx context.Context, name string, s step, background bool) error {
+	t, err := w.terminal(name)
+	if err != nil {
+		return err
+	}
+	if s.command != interrupt {
+		return t.runStep(ctx, s, w.bindings, background)
+	}
+	next, err := openTerminal(name, w.dir, w.environ)
+	if err != nil {
+		return err
+	}
+	w.terminals[name] = next
+	w.opened[slices.Index(w.opened, t)] = next
+	return t.close(context.WithoutCancel(ctx))
 }
 
 // terminal returns the named terminal, opening it on first use.

@@ -5,11 +5,13 @@ import (
 	"strings"
 )
 
-// block is a console code block.
+// block is a console code block, or a program to save.
 type block struct {
 	line     int
 	terminal string // empty for the default terminal
 	steps    []step
+	// file and source are a program's name and text.
+	file, source string
 }
 
 // step is a command and its expected output.
@@ -19,7 +21,10 @@ type step struct {
 	want    []string
 }
 
-const fence = "```"
+const (
+	fence     = "```"
+	interrupt = "^C"
+)
 
 // parse returns the page's console blocks. Errors start with a line number.
 func parse(page string) (blocks []block, err error) {
@@ -42,6 +47,9 @@ func parse(page string) (blocks []block, err error) {
 			}
 			inside = true
 			current = &block{line: number, terminal: strings.Join(words[1:], "")}
+		case isFence && len(words) == 2 && words[0] == "python":
+			inside = true
+			current = &block{line: number, file: words[1]}
 		case isFence:
 			inside = true
 		case current != nil:
@@ -62,7 +70,9 @@ func (b *block) add(line string, number int) error {
 	more, isContinuation := strings.CutPrefix(line, "> ")
 	last := len(b.steps) - 1
 	switch {
-	case isCommand:
+	case b.file != "":
+		b.source += line + "\n"
+	case isCommand, line == interrupt:
 		b.steps = append(b.steps, step{line: number, command: command})
 	case last < 0 && b.terminal == "":
 		return fmt.Errorf("%d: output without a command", number)
