@@ -2562,7 +2562,7 @@ paths:
       operationId: EraseTrash
       tags: [trash]
       summary: Erases one item early
-      description: 'The status is 404 if the item is not in the trash, and 403 under a legal hold. Caller: operator. Maximum body: 128 KiB.'
+      description: 'The status is 404 if the item is not in the trash, and 403 under a legal hold. A file need not be in the trash, and its hash stays blocked. Caller: operator. Maximum body: 128 KiB.'
       security: [{nip98: []}]
       requestBody:
         content:
@@ -2570,7 +2570,7 @@ paths:
         required: true
       responses:
         "200":
-          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          content: {application/json: {schema: {$ref: '#/components/schemas/TrashErased'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /operator/communities/trash/restore:
@@ -5858,6 +5858,13 @@ components:
       type: object
       required: [community_id, new_owner_pubkey, status]
       description: Transferred is the result of a transfer.
+    TrashErased:
+      properties:
+        warning:
+          type: string
+          description: warning is set if a hash was blocked, but no file had it.
+      type: object
+      description: TrashErased is the result of erasing an item.
     TrashItem:
       properties:
         type: {$ref: '#/components/schemas/TrashType'}

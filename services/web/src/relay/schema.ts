@@ -2941,7 +2941,7 @@ export interface paths {
         put?: never;
         /**
          * Erases one item early
-         * @description The status is 404 if the item is not in the trash, and 403 under a legal hold. Caller: operator. Maximum body: 128 KiB.
+         * @description The status is 404 if the item is not in the trash, and 403 under a legal hold. A file need not be in the trash, and its hash stays blocked. Caller: operator. Maximum body: 128 KiB.
          */
         post: operations["EraseTrash"];
         delete?: never;
@@ -5433,6 +5433,11 @@ export interface components {
             status: string;
             previous_owner?: string;
         };
+        /** @description TrashErased is the result of erasing an item. */
+        TrashErased: {
+            /** @description warning is set if a hash was blocked, but no file had it. */
+            warning?: string;
+        };
         /** @description TrashItem describes an item without its content. */
         TrashItem: {
             type: components["schemas"]["TrashType"];
@@ -5958,6 +5963,7 @@ export type TransferList = components['schemas']['TransferList'];
 export type TransferMode = components['schemas']['TransferMode'];
 export type TransferRequest = components['schemas']['TransferRequest'];
 export type Transferred = components['schemas']['Transferred'];
+export type TrashErased = components['schemas']['TrashErased'];
 export type TrashItem = components['schemas']['TrashItem'];
 export type TrashPage = components['schemas']['TrashPage'];
 export type TrashRequest = components['schemas']['TrashRequest'];
@@ -9744,7 +9750,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Empty"];
+                    "application/json": components["schemas"]["TrashErased"];
                 };
             };
             default: components["responses"]["Error"];
