@@ -15,6 +15,7 @@ var (
 	ListChannels = define[ChannelQuery, ChannelPage](directoryRoute("GET /api/channels"))
 	// ListChannelMembers lists a channel's owners, admins and other members, each in order of joining.
 	// With q, it lists them by name. A hidden channel gets 404, as a missing channel does.
+	// Only the channel's managers get its deactivated members.
 	ListChannelMembers = define[ChannelMemberQuery, UserPage](directoryRoute("GET /api/channels/{channel}/members"))
 	// ListMembers is like ListChannelMembers for the community. A guest finds only themselves.
 	ListMembers = define[UserQuery, UserPage](directoryRoute("GET /api/members"))
@@ -123,7 +124,7 @@ type Channel struct {
 	TTL int `json:"ttl,omitempty"`
 	// Role is the caller's role in the channel. It is absent for a non-member.
 	Role string `json:"role,omitempty"`
-	// StandsIn is true if the caller has an owner's powers, because no owner of the channel has access.
+	// StandsIn is true if the caller has an owner's powers, because the channel has no owner.
 	StandsIn bool `json:"stands_in,omitempty"`
 	// MemberCount omits banned members and unclaimed imported authors, unless kind 39002 is truncated.
 	MemberCount int `json:"member_count"`
@@ -148,6 +149,8 @@ type User struct {
 	// Role is the channel role in a list of a channel's members, and the community role in other lists. Guests
 	// see only their own role in the community.
 	Role string `json:"role,omitempty"`
+	// Deactivated marks a channel's member who is banned, or is the agent of a banned owner.
+	Deactivated bool `json:"deactivated,omitempty"`
 }
 
 // UserPage is a page of people.

@@ -176,7 +176,15 @@ type Restriction struct {
 	BanReason    *string      `json:"ban_reason"`
 	MutedUntil   *time.Time   `json:"muted_until"`
 	MuteReason   *string      `json:"mute_reason"`
-	// Actor and UpdatedAt describe the newer of the two.
+	// Role is the community role that the user has, or gets back when the ban is lifted.
+	Role string `json:"role,omitempty"`
+	// Rank is the user's role, or the one that the ban has removed. Only a higher role can lift the ban.
+	Rank string `json:"rank,omitempty"`
+	// RemovalAt is the earliest time at which a ban without an end removes the user's role and memberships.
+	RemovalAt *time.Time `json:"removal_at,omitempty"`
+	// Removed is true once the ban has removed them.
+	Removed bool `json:"removed,omitempty"`
+	// Actor and UpdatedAt describe the newer of the ban and the timeout.
 	Actor     *string   `json:"actor_pubkey"`
 	UpdatedAt time.Time `json:"updated_at"`
 }

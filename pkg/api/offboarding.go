@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -13,7 +14,7 @@ import (
 var (
 	// Offboard bans people permanently, and revokes everything that acts for them. The caller must outrank each
 	// person, so only OffboardMember can offboard an owner. Either all of the people are offboarded, or none is.
-	// Memberships and roles stay, and count again if the ban is lifted. Repeating the call is harmless.
+	// Memberships and roles count again if the ban is lifted within 30 days. Repeating the call is harmless.
 	Offboard = define[OffboardRequest, Offboarding](Route{
 		Pattern: "POST /api/offboard", Service: Ingest, Caller: Moderator, MaxBody: 16 << 10,
 	})
@@ -26,6 +27,9 @@ var (
 	// operator key, the current key takes over that key's role and channels, and that key is removed (ADR 177).
 	SetOperatorKey = operate[MemberRef, OperatorKeyChange]("PUT /operator/communities/operator-key")
 )
+
+// RemovalDelay is how long a ban without an end keeps a person's role and memberships.
+const RemovalDelay = 30 * 24 * time.Hour
 
 // Limits of offboarding.
 const (
@@ -128,11 +132,13 @@ func (r *ReinstateRequest) Validate() error {
 	return nil
 }
 
-// Reinstatement says what ReinstateMember has changed. All fields but PubKey are false if nothing kept the
+// Reinstatement says what ReinstateMember has changed. The flags are false if nothing kept the
 // person out.
 type Reinstatement struct {
 	// PubKey is absent if the person's account has no key. Their next sign-in then gives it one.
 	PubKey nostr.PubKey `json:"pubkey,omitzero"`
+	// Role is absent if the key is not a member, as after a ban of more than 30 days.
+	Role string `json:"role,omitempty"`
 	// Unbanned is true if the key was banned, and Reactivated if the account was deactivated.
 	Unbanned    bool `json:"unbanned"`
 	Reactivated bool `json:"reactivated"`

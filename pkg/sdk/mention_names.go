@@ -50,12 +50,19 @@ func (c *Client) namedMembers(ctx context.Context, event *nostr.Event) (map[stri
 	members, err := named(event.Content, func(search string) (api.UserPage, error) {
 		q := api.ChannelMemberQuery{Channel: channel}
 		q.Search = search
-		return api.ListChannelMembers.Call(ctx, c, q)
+		return c.activeMembers(ctx, q)
 	})
 	if isHidden(err) { // the write may still be allowed
 		return nil, nil
 	}
 	return members, err
+}
+
+// activeMembers returns a page of a channel's members without the deactivated ones, whom a mention cannot reach.
+func (c *Client) activeMembers(ctx context.Context, q api.ChannelMemberQuery) (api.UserPage, error) {
+	page, err := api.ListChannelMembers.Call(ctx, c, q)
+	page.Users = slices.DeleteFunc(page.Users, func(u api.User) bool { return u.Deactivated })
+	return page, err
 }
 
 // Outsiders returns the people and agents whom a message mentions, by a tag or as @Name, but who
@@ -85,7 +92,7 @@ func (c *Client) Outsiders(ctx context.Context, event *nostr.Event) ([]api.User,
 	keys = keys[:min(len(keys), maxOutsiders)]
 	q := api.ChannelMemberQuery{Channel: channel}
 	q.PubKeys = convert(keys, nostr.PubKey.String)
-	members, err := api.ListChannelMembers.Call(ctx, c, q)
+	members, err := c.activeMembers(ctx, q)
 	if isHidden(err) {
 		return nil, nil
 	}

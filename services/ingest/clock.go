@@ -47,6 +47,7 @@ var resets = []clock.Reset{
 	clock.Limit("ingest.communities", "hold_changed_at", 0),
 	clock.Limit("ingest.channels", "deleted_at", 0),
 	clock.Limit("ingest.banned_events", "decided_at", 0),
+	clock.Limit("ingest.banned_pubkeys", "kept_since", 0),
 	clock.Limit("ingest.deleted_channels", "deleted_at", 0),
 	clock.Due("ingest.community_deletions", "lease_until", purgeLease),
 	clock.Due("commitlog.purges", "available_at", 0),

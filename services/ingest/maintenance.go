@@ -31,6 +31,7 @@ const (
 	vanishPage   = 16 // users
 	erasurePage  = 16 // communities
 	trashPage    = 16
+	leaverPage   = 16 // communities
 	groupPage    = 16 // communities
 )
 
@@ -102,6 +103,11 @@ func (s *Service) jobs() []lifecycle.Job {
 		{
 			Name: "huddle-chats", Interval: 2 * time.Second,
 			Step: lifecycle.Paced(lifecycle.UntilEmpty(trashPage, s.trash.SyncChats)),
+		},
+		{
+			Name: "leavers", Interval: time.Minute,
+			Step: lifecycle.Paced(lifecycle.UntilEmpty(leaverPage,
+				s.sweep("banned keys' memberships", api.RemovalDelay, s.moderation.RemoveLeavers))),
 		},
 		{Name: "deleted-communities", Interval: 5 * time.Second, Wake: s.deleted.Fired, Step: s.purgeCommunity},
 		{Name: "member-lists", Interval: 2 * time.Second, Step: lifecycle.Sequence(

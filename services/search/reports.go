@@ -101,13 +101,18 @@ func (s *Service) listRestrictions(
 		i := slices.IndexFunc(list, func(other api.Restriction) bool { return other.PubKey == key })
 		if i < 0 {
 			i = len(list)
-			list = append(list,
-				api.Restriction{PubKey: key, Actor: hexOrNull(r.DecidedBy), UpdatedAt: *wholeSeconds(&r.DecidedAt)})
+			list = append(list, api.Restriction{
+				PubKey: key, Role: r.Role, Rank: r.Rank, Actor: hexOrNull(r.DecidedBy), UpdatedAt: *wholeSeconds(&r.DecidedAt),
+			})
 		}
 		if r.Banned {
 			list[i].Banned = true
 			list[i].BanReason = orNull(r.Reason)
 			list[i].BanExpiresAt = wholeSeconds(r.ExpiresAt)
+			list[i].Removed = r.KeptSince == nil
+			if r.KeptSince != nil && r.ExpiresAt == nil {
+				list[i].RemovalAt = wholeSeconds(new(r.KeptSince.Add(api.RemovalDelay)))
+			}
 		} else {
 			list[i].MuteReason = orNull(r.Reason)
 			list[i].MutedUntil = wholeSeconds(r.ExpiresAt)

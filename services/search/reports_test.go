@@ -142,12 +142,13 @@ VALUES ($1, $2, 'escalated', 'escalate', $3, to_timestamp(7.5))`, int64(communit
 		ofEvent.ID, ofUser.ID, alice, message.ID, bob), get(api.ListReports.Route))
 
 	db.Exec(t, `
-WITH ban AS (INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by, decided_at)
-    VALUES ($1, $2, $2, to_timestamp(5)))
+WITH ban AS (INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by, decided_at, kept_since)
+    VALUES ($1, $2, $2, to_timestamp(5), to_timestamp(3)))
 INSERT INTO ingest.timeouts (community_id, pubkey, decided_by, decided_at, expires_at, reason)
 VALUES ($1, $2, $3, to_timestamp(7), '2999-01-01Z', 'loud')`, int64(community), bob[:], alice[:])
 	require.JSONEq(t, fmt.Sprintf(`[
 		{"pubkey":"%s","banned":true,"ban_expires_at":null,"ban_reason":null,"muted_until":"2999-01-01T00:00:00Z",
+			"removal_at":"1970-01-31T00:00:03Z",
 			"mute_reason":"loud","actor_pubkey":"%s","updated_at":"1970-01-01T00:00:07Z"}]`, bob, alice),
 		get(api.ListRestrictions.Route))
 }

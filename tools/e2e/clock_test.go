@@ -103,6 +103,8 @@ func TestClock_400DaysAheadDestroysNothing(t *testing.T) {
 	require.NoError(t, err)
 	co.count(`INSERT INTO ingest.banned_pubkeys (community_id, pubkey, reason, decided_by, expires_at)
 		VALUES (@community, sha256('a'), '', sha256('b'), now() + interval '7 days')`)
+	c.PutMember(t, co.host, "leaver")
+	owner.MustPublish(nostrtest.Kind(nostr.KindBan), pTag("leaver"))
 	c.Set(t, co.host, api.Settings{RetentionDays: new(30)})
 	co.count(`UPDATE ingest.communities SET retention_due_at = now(), retention_starts_at = NULL WHERE id = @community`)
 	c.Settle(t, co.host)

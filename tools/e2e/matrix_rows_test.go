@@ -18,6 +18,7 @@ var matrixRows = slices.Concat(
 	socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, webhookRows, adminRows,
 	groupRows,
 	directoryRows,
+	ownershipRows,
 	commentRows, channelInviteRows,
 	hostedAgentRows,
 	assistantRows,

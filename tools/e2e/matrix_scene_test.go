@@ -98,6 +98,7 @@ func newScene(t *testing.T, c *e2e.Cluster, commit packedCommit, arrange func(*s
 	} else {
 		s.admit(s.createCommunity(s.home, "other owner"))
 	}
+	s.addLeaver()
 	s.fill()
 	s.startHuddle()
 	return s

@@ -100,6 +100,8 @@ type column struct {
 	short bool
 	// arrange, if set, changes the scene's options before anyone is added.
 	arrange func(s *scene)
+	// before, if set, changes the filled scene before the rows are prepared.
+	before func(s *scene)
 	// revoke, if set, removes access after the rows have been prepared.
 	revoke func(s *scene)
 	// lacks is what the person cannot do afterward. Their agent and tokens cannot do it either.
@@ -141,7 +143,7 @@ func runMatrix(t *testing.T, c *e2e.Cluster) {
 	// Columns mostly wait for indexing and cursors, so they overlap even on a single core.
 	var running errgroup.Group
 	running.SetLimit(4)
-	for _, col := range matrixColumns {
+	for _, col := range slices.Concat(matrixColumns, founderColumns()) {
 		if testing.Short() && !col.short {
 			continue
 		}
@@ -162,6 +164,9 @@ func runColumn(s *scene, col *column) {
 	var cells []cell
 	s.withSession = col.session
 	s.withTurn = col.turn
+	if col.before != nil {
+		col.before(s)
+	}
 	for _, h := range s.holders() {
 		for _, r := range matrixRows {
 			if h.kind.isToken() && !slices.ContainsFunc(r.covers, isRoute) {

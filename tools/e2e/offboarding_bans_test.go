@@ -1,6 +1,7 @@
 package e2e_test
 
 import (
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -11,8 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
-	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
 )
 
 // restriction returns Lea's entry in the list of bans.
@@ -160,16 +161,20 @@ func TestSCIM_DeactivatingEverybodyDestroysNothing(t *testing.T) {
 		require.NoError(t, err)
 		messages, err := l.signer.HTTP().Query(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}})
 		require.NoError(t, err)
-		require.Len(t, messages, 4)
+		require.Len(t, messages, 5)
 		return []any{people, channels, messages, members(l.signer, "team"), members(l.signer, "project")}
 	}
+	_, file := l.attachFile(teammate{api: l.signer}, "team")
+	l.send(l.signer, &nostr.Event{
+		Kind: nostr.KindGitRepository, Tags: nostr.Tags{{"d", "site"}, {"buzz-channel", "team"}},
+	})
 	before := state()
 
 	for _, setActive := range switches {
 		setActive(false)
 	}
 	l.execSQL(`UPDATE ingest.deleted_channels SET deleted_at = now() - interval '1 year' WHERE community_id = @community`)
-	require.NoError(t, jobtest.Settle(t))
+	l.ageBans(29)
 	require.Equal(t, []api.User{{PubKey: keys["bob"], Role: "member"}}, members(l.co.as(nostrtest.Key("bob")), "project"))
 	remaining, err := api.ListMembers.Call(ctx, l.alice.api, api.UserQuery{})
 	require.NoError(t, err)
@@ -186,6 +191,97 @@ func TestSCIM_DeactivatingEverybodyDestroysNothing(t *testing.T) {
 	for _, old := range credentials {
 		require.Error(t, l.co.read(old))
 	}
+
+	for _, setActive := range switches {
+		setActive(false)
+	}
+	l.ageBans(31)
+	require.EqualValues(t, 2, l.execSQL(`SELECT FROM ingest.community_members WHERE community_id = @community`))
+	offboardOlga := api.OffboardRequest{PubKeys: []nostr.PubKey{keys["olga"]}}
+	require.ErrorContains(t, errOf(api.Offboard.Call(ctx, l.alice.api, offboardOlga)), "only the relay's operator")
+	for _, h := range []string{"hr", "team", "project"} {
+		ref := api.OwnerlessRef{CommunityRef: l.member().CommunityRef, Channel: h}
+		appointment := api.Appointment{OwnerlessRef: ref, Owner: l.alice.api.PubKey()}
+		require.NoError(t, errOf(api.AppointChannelOwner.Call(ctx, operator, appointment)))
+	}
+	messages, err := l.alice.api.HTTP().Query(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}})
+	require.NoError(t, err)
+	require.Subset(t, messages, before[2])
+	content, _, err := l.alice.api.HTTP().Download(ctx, file.SHA256.String())
+	require.NoError(t, err)
+	require.NoError(t, content.Close())
+	require.EqualValues(t, 1, l.execSQL(`SELECT FROM media.repository_members WHERE community_id = @community`))
+	l.publish(l.alice, &nostr.Event{
+		Kind: nostr.KindGitRepository, Tags: nostr.Tags{{"d", "site"}, {"buzz-channel", "team"}, {"adopt"}},
+	})
+}
+
+// ageBans makes the community's bans older, and runs all jobs.
+func (l *leaver) ageBans(days int) {
+	l.execSQL(`UPDATE ingest.banned_pubkeys SET kept_since = kept_since - interval '` + strconv.Itoa(days) + ` days'
+		WHERE community_id = @community`)
+	l.cluster.Settle(l.t, l.host)
+}
+
+func testLateReturn(t *testing.T, l *leaver) {
+	t.Helper()
+	ctx := t.Context()
+	l.co.provider.SetAccount("lea", oidctest.Claims{"groups": "sales"})
+	l.co.mustLink(l.key, "lea")
+	for _, group := range []api.GroupRequest{{Handle: "sales", Claim: "sales"}, {Handle: "board"}} {
+		l.channel(l.alice, group.Handle, "private")
+		require.NoError(t, errOf(api.CreateGroup.Call(ctx, l.alice.api, group)))
+		link := api.GroupLink{Handle: group.Handle, Channel: group.Handle}
+		require.NoError(t, errOf(api.LinkGroup.Call(ctx, l.alice.api, link)))
+	}
+	update := api.GroupUpdate{Handle: "board", Add: []nostr.PubKey{l.key.PubKey()}}
+	require.NoError(t, errOf(api.UpdateGroup.Call(ctx, l.alice.api, update)))
+	setActive := l.provision()
+	setActive(false)
+	require.Equal(t, "admin", l.restriction().Role)
+	require.NotNil(t, l.restriction().RemovalAt)
+
+	l.ageBans(31)
+	ban := l.restriction()
+	require.True(t, ban.Removed)
+	require.Nil(t, ban.RemovalAt)
+	require.Empty(t, ban.Role)
+	require.Equal(t, "admin", ban.Rank)
+	require.Regexp(t, `member.removed".*"cause":"ban"`, l.co.auditLog())
+
+	setActive(true)
+	l.publish(l.alice, &nostr.Event{
+		Kind: nostr.KindRelayAddMember, Tags: nostr.Tags{{"p", l.key.PubKey().String()}, {"role", "guest"}},
+	})
+	require.Equal(t, "guest", l.co.mustLink(l.key, "lea").Role)
+	l.cluster.Settle(t, l.host)
+	page, err := api.ListChannels.Call(ctx, l.signer, api.ChannelQuery{})
+	require.NoError(t, err)
+	require.Len(t, page.Channels, 1)
+	require.Equal(t, "sales", page.Channels[0].ID)
+}
+
+func testDeactivatedSeat(t *testing.T, l *leaver) {
+	t.Helper()
+	lea := l.key.PubKey()
+	bob := l.co.as(nostrtest.Key("bob"))
+	l.send(l.signer, &nostr.Event{Kind: nostr.KindMetadata, Content: `{"name":"Lea"}`})
+	l.send(l.signer, sdk.AddMember("hr", bob.PubKey(), ""))
+	l.provision()(false)
+	l.cluster.Settle(t, l.host)
+	for _, q := range []api.UserQuery{{}, {PubKeys: []string{lea.String()}}, {Paging: api.Paging{Search: "Lea"}}} {
+		list := func(as *sdk.Client) []api.User {
+			page, err := api.ListChannelMembers.Call(t.Context(), as, api.ChannelMemberQuery{Channel: "hr", UserQuery: q})
+			require.NoError(t, err)
+			return slices.DeleteFunc(page.Users, func(u api.User) bool { return u.PubKey != lea && !u.Deactivated })
+		}
+		require.Equal(t, []api.User{{PubKey: lea, Name: "Lea", Role: "owner", Deactivated: true}}, list(l.alice.api))
+		require.Empty(t, list(bob))
+	}
+	mention := &nostr.Event{Kind: nostr.KindChat, Tags: nostr.Tags{{"h", "hr"}, {"p", lea.String()}}}
+	outsiders, err := l.alice.api.Outsiders(t.Context(), mention)
+	require.NoError(t, err)
+	require.Len(t, outsiders, 1)
 }
 
 func testOwnerlessChannels(t *testing.T, l *leaver) {
@@ -214,7 +310,7 @@ func testOwnerlessChannels(t *testing.T, l *leaver) {
 	own, err := api.ListChannels.Call(ctx, l.alice.api, api.ChannelQuery{IDs: []string{"hr", "diary"}})
 	require.NoError(t, err)
 	require.Len(t, own.Channels, 1)
-	require.True(t, own.Channels[0].StandsIn)
+	require.False(t, own.Channels[0].StandsIn)
 	require.Equal(t, 1, own.Channels[0].MemberCount)
 	first := list(api.PageQuery{Limit: 1})
 	require.Equal(t, []api.OwnerlessChannel{{ID: "diary", Name: "diary-name", Private: true}}, first.Channels)

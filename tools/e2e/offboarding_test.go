@@ -101,6 +101,8 @@ func TestOffboarding(t *testing.T) {
 		"lists the keys that she admitted":          testAdmittedKeys,
 		"previews only what the caller may read":    testOffboardingPreview,
 		"leaves her channels to others":             testOwnerlessChannels,
+		"shows her seat only to managers":           testDeactivatedSeat,
+		"returns only provider groups on day 31":    testLateReturn,
 		"needs a higher role":                       testOffboardingRoles,
 		"keeps bans and deactivations apart":        testRefusalsAreIndependent,
 		"keeps the expiry of a temporary ban":       testDeactivationKeepsExpiry,

@@ -1,7 +1,7 @@
 package access
 
-// A ban leaves a key's memberships and roles stored (ADR 201). The functions in this file say what those still
-// count for. None of them decides the key's own access, which needs [Admitted].
+// A ban leaves a key's memberships and roles stored for at least 30 days (ADR 201). The functions in this file say
+// what those still count for. None of them decides the key's own access, which needs [Admitted].
 
 // Barred is true if the key is [LockedOut], and a sign-in would not change that.
 func Barred(community, key string) string {
@@ -21,8 +21,23 @@ func ActiveChannelRole(community, channel, key string) string {
 // HasBan is true if a ban or a deactivation names the key itself. The lists of a community's and a group's
 // members omit such a key.
 func HasBan(community, key string) string {
-	return `EXISTS (SELECT ` + keyIn("banned_pubkeys", community, key) + `
-        AND (acl_banned_pubkeys.expires_at > now()) IS NOT FALSE OFFSET 0)`
+	return `EXISTS (SELECT ` + banOf(community, key) + ` OFFSET 0)`
+}
+
+// banOf returns the FROM and WHERE clauses that look up the key's own ban, unless it has expired.
+func banOf(community, key string) string {
+	return keyIn("banned_pubkeys", community, key) + `
+        AND (acl_banned_pubkeys.expires_at > now()) IS NOT FALSE`
+}
+
+// Rank returns the role that protects the key from moderators. That is its [StoredRole], or else the role that its
+// ban or its owner's ban has removed. It gives the key itself nothing.
+func Rank(community, key string) string {
+	former := func(key string) string {
+		return `(SELECT nullif(acl_banned_pubkeys.former_rank, '') ` + banOf(community, key) + `)`
+	}
+	return `coalesce(nullif(` + StoredRole(community, key) + `, ''), ` + former(key) + `,
+        (SELECT ` + former("acl_agents.owner") + ` ` + keyIn("agents", community, key) + `), '')`
 }
 
 // Listed is true if a channel's member list shows the key. The list omits a key that is [Retired], that
@@ -36,26 +51,34 @@ func Listed(community, key string) string {
 // MayManage is true if the key can be given a channel that is [Ownerless]. It must not be [Barred], a guest or
 // an agent.
 func MayManage(community, key string) string {
-	return `(NOT ` + Barred(community, key) + ` AND NOT ` + Guest(community, key) + `
-        AND NOT EXISTS (SELECT ` + keyIn("agents", community, key) + ` OFFSET 0))`
+	return `(NOT ` + Barred(community, key) + ` AND ` + neitherGuestNorAgent(community, key) + `)`
+}
+
+func neitherGuestNorAgent(community, key string) string {
+	return `NOT ` + Guest(community, key) + ` AND NOT EXISTS (SELECT ` + keyIn("agents", community, key) + ` OFFSET 0)`
 }
 
 // Ownerless is true if ch, the alias of a row of ingest.channels, has no owner who is not [Barred]. It is false
-// for a conversation. It reads a range of the index channel_members_order.
+// for a conversation. Only the operator may act on this. It reads a range of the index channel_members_order.
 func Ownerless(community, ch string) string {
 	return `(` + ch + `.type <> 'dm' AND NOT EXISTS (SELECT ` + managersBefore(community, ch, `'\x01'`) + `
         AND NOT ` + Barred(community, "acl_manager.pubkey") + ` OFFSET 0))`
 }
 
-// StandsIn is true if the key has an owner's powers in ch, the alias of a row of ingest.channels, because ch is
-// [Ownerless]. Its admins stand in. If none [MayManage] it, the members of a private channel do. Anyone could
-// join an open channel in order to take it, so that is left to the community's moderators.
+// StandsIn is true if the key has an owner's powers in ch, the alias of a row of ingest.channels, because ch has
+// no owner. Its admins stand in. Without them, the members of a private channel do. Anyone could join an open
+// channel in order to take it, so that is left to the community's moderators.
+//
+// A banned owner or admin still counts, because a ban must give nobody anything. A [Retired] key does not.
 func StandsIn(community, ch, key string) string {
 	role := StoredChannelRole(community, ch+".id", key)
+	counts := `NOT ` + Retired(community, "acl_manager.pubkey")
 	return `((` + role + ` = 'admin' OR ` + ch + `.visibility = 'private' AND ` + role + ` = 'member'
             AND NOT EXISTS (SELECT ` + managersBefore(community, ch, `'\x02'`) + `
-                AND ` + MayManage(community, "acl_manager.pubkey") + ` OFFSET 0))
-        AND ` + Ownerless(community, ch) + ` AND ` + MayManage(community, key) + `)`
+                AND ` + counts + ` AND ` + neitherGuestNorAgent(community, "acl_manager.pubkey") + ` OFFSET 0))
+        AND ` + ch + `.type <> 'dm'
+        AND NOT EXISTS (SELECT ` + managersBefore(community, ch, `'\x01'`) + ` AND ` + counts + ` OFFSET 0)
+        AND ` + MayManage(community, key) + `)`
 }
 
 // managersBefore returns the FROM and WHERE clauses that read the members of ch up to an ingest.list_position.

@@ -1,10 +1,14 @@
 package access_test
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
 )
+
+// formerRank is stored with every ban.
+const formerRank = access.RoleOwner
 
 var banProbes = []probe{
 	userProbe("Barred", access.Barred("mc.id", "mu.key"), nothing, isBarred),
@@ -26,8 +30,16 @@ var banProbes = []probe{
 		func(c *community, _, h string) any { return c.isOwnerless(h) }),
 	userProbe("StandsIn", access.StandsIn("mc.id", "ch", "mu.key"), allChannels, func(c *community, user, h string) any {
 		role := c.channelRoles[pair{h, user}]
-		isNext := role == "admin" || role == "member" && c.channels[h].private && !c.anyWithRole(h, "admin", c.mayManage)
-		return isNext && c.isOwnerless(h) && c.mayManage(user)
+		exists := func(user string) bool { return !c.isRetired(user) }
+		precedes := func(user string) bool { return exists(user) && !c.isGuest(user) && c.agents[user].owner == "" }
+		isNext := role == "admin" || role == "member" && c.channels[h].private && !c.anyWithRole(h, "admin", precedes)
+		return isNext && !c.channels[h].conversation && !c.anyWithRole(h, "owner", exists) && c.mayManage(user)
+	}),
+	userProbe("Rank", access.Rank("mc.id", "mu.key"), nothing, func(c *community, user, _ string) any {
+		if c.hasBan(user) || c.hasBan(c.agents[user].owner) {
+			return cmp.Or(c.roles[user], formerRank)
+		}
+		return c.roles[user]
 	}),
 }
 
@@ -63,8 +75,9 @@ func abandonedCommunity() *community {
 	c.leases["suspended"] = past
 	c.channelRoles = map[pair]string{
 		{"lobby", "suspended"}: "owner", {"lobby", "admin"}: "admin",
-		{"project", "suspended"}: "admin", {"old", "expiring agent"}: "admin",
-		{"team", "banned admin"}: "admin", {"team", "guest"}: "admin", {"team", "member's agent"}: "admin",
+		{"project", "archived"}: "admin", {"old", "expiring agent"}: "admin",
+		{"team", "imported"}: "owner", {"team", "replaced"}: "owner",
+		{"team", "guest"}: "admin", {"team", "member's agent"}: "admin",
 	}
 	for h, ch := range c.channels {
 		ch.private = true
@@ -79,4 +92,20 @@ func (c *community) unlessBarred(user string, role any) any {
 		return ""
 	}
 	return role
+}
+
+// leaversCommunity is like abandonedCommunity, but no key is retired, and bans have removed their keys' roles.
+func leaversCommunity() *community {
+	c := abandonedCommunity()
+	c.name = "leavers"
+	c.identities = map[string]identity{"archived": {}}
+	delete(c.roles, "banned admin")
+	delete(c.roles, "pardoned")
+	c.channelRoles = map[pair]string{
+		{"lobby", "replaced"}: "owner", {"lobby", "admin"}: "admin",
+		{"old", "archived"}: "owner", {"old", "admin"}: "admin",
+		{"project", "replaced"}: "admin", {"project", "member"}: "member",
+		{"team", "banned admin"}: "admin", {"team", "member"}: "member",
+	}
+	return c
 }

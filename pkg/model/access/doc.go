@@ -7,7 +7,8 @@
 //   - An anonymous reader is admitted only to a public community, and is never a member or a
 //     recipient.
 //   - A banned key is not admitted, and neither are its agents. Agents also share their owner's
-//     timeout. The key's memberships and roles stay stored, and give it nothing.
+//     timeout. The key's memberships and roles stay stored, and give it nothing. A ban without an
+//     end removes them after 30 days. Only the key's [Rank] then remains.
 //   - A key whose lease from company sign-in has ended is locked out until the next sign-in.
 //   - A replaced key and an imported author's key are locked out. So are a replaced key's agents,
 //     until the new key attests them.
@@ -27,7 +28,7 @@
 //	State of the key                  HasBan Retired Barred Lapsed LockedOut Deactivated Admitted
 //	Member, even with a timeout       .      .       .      .      .         .           x
 //	Member whose lease has ended      .      .       .      x      x         .           .
-//	Banned or offboarded              x      .       x      .      x         x           .
+//	Banned, member or not             x      .       x      .      x         x           .
 //	Agent of a banned or replaced key .      .       x      .      x         x           .
 //	Replaced key or imported author   .      x       x      .      x         x           .
 //	Non-member of a closed community  .      .       .      .      .         x           .

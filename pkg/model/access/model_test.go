@@ -236,7 +236,7 @@ func completeCommunities() []*community {
 	}
 }
 
-// differingCommunities expose a statement that takes a row from another community. The first two give
+// differingCommunities expose a statement that takes a row from another community. The first three give
 // the same users other rows, and the others each lack a third of the rows.
 func differingCommunities() []*community {
 	rearranged := newCommunity("rearranged", "closed")
@@ -247,7 +247,7 @@ func differingCommunities() []*community {
 	rearranged.channelRoles = map[pair]string{
 		{"lobby", "guest"}: "member", {"team", "guest"}: "member", {"project", "lone guest"}: "admin",
 	}
-	list := []*community{rearranged, abandonedCommunity()}
+	list := []*community{rearranged, abandonedCommunity(), leaversCommunity()}
 	for i := range 6 {
 		c := newCommunity("partial "+strconv.Itoa(i), "closed")
 		thin(c.roles, c.name+" roles")

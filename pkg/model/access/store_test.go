@@ -123,6 +123,7 @@ func insertDirectory(b *pgx.Batch, c *community) {
 				VALUES ($1, $2, $2, to_timestamp(nullif($3::bigint, 0)))`, c.id, bytesOf(user), expiration)
 		}
 	}
+	b.Queue(`UPDATE ingest.banned_pubkeys SET former_rank = $2 WHERE community_id = $1`, c.id, formerRank)
 	for user, until := range c.leases {
 		b.Queue(`INSERT INTO ingest.leases VALUES ($1, $2, to_timestamp($3::bigint))`, c.id, bytesOf(user), until)
 	}

@@ -211,7 +211,7 @@ paths:
       operationId: ListChannelMembers
       tags: [directory]
       summary: Lists a channel's owners, admins and other members, each in order of joining
-      description: 'With q, it lists them by name. A hidden channel gets 404, as a missing channel does. Caller: member.'
+      description: 'With q, it lists them by name. A hidden channel gets 404, as a missing channel does. Only the channel''s managers get its deactivated members. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       parameters:
         - {name: channel, in: path, required: true, schema: {type: string}}
@@ -896,7 +896,7 @@ paths:
       operationId: Offboard
       tags: [offboarding]
       summary: Bans people permanently, and revokes everything that acts for them
-      description: 'The caller must outrank each person, so only OffboardMember can offboard an owner. Either all of the people are offboarded, or none is. Memberships and roles stay, and count again if the ban is lifted. Repeating the call is harmless. Caller: moderator. Maximum body: 16 KiB.'
+      description: 'The caller must outrank each person, so only OffboardMember can offboard an owner. Either all of the people are offboarded, or none is. Memberships and roles count again if the ban is lifted within 30 days. Repeating the call is harmless. Caller: moderator. Maximum body: 16 KiB.'
       security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
@@ -3344,7 +3344,7 @@ components:
           description: role is the caller's role in the channel. It is absent for a non-member.
         stands_in:
           type: boolean
-          description: stands_in is true if the caller has an owner's powers, because no owner of the channel has access.
+          description: stands_in is true if the caller has an owner's powers, because the channel has no owner.
         member_count:
           type: integer
           description: member_count omits banned members and unclaimed imported authors, unless kind 39002 is truncated.
@@ -5075,6 +5075,9 @@ components:
           type: string
           pattern: ^[0-9a-f]{64}$
           description: pubkey is absent if the person's account has no key. Their next sign-in then gives it one.
+        role:
+          type: string
+          description: role is absent if the key is not a member, as after a ban of more than 30 days.
         unbanned:
           type: boolean
           description: unbanned is true if the key was banned, and reactivated if the account was deactivated.
@@ -5084,7 +5087,7 @@ components:
           description: 'key_detached is true if the account had a key that the person could not use: a replaced key, or a key that a moderator chose and that has never signed in.'
       type: object
       required: [unbanned, reactivated, key_detached]
-      description: Reinstatement says what ReinstateMember has changed. All fields but PubKey are false if nothing kept the person out.
+      description: Reinstatement says what ReinstateMember has changed. The flags are false if nothing kept the person out.
     Released:
       properties:
         host: {type: string}
@@ -5227,9 +5230,22 @@ components:
         ban_reason: {oneOf: [{type: string}, {type: "null"}]}
         muted_until: {oneOf: [{type: string, format: date-time}, {type: "null"}]}
         mute_reason: {oneOf: [{type: string}, {type: "null"}]}
+        role:
+          type: string
+          description: role is the community role that the user has, or gets back when the ban is lifted.
+        rank:
+          type: string
+          description: rank is the user's role, or the one that the ban has removed. Only a higher role can lift the ban.
+        removal_at:
+          type: string
+          format: date-time
+          description: removal_at is the earliest time at which a ban without an end removes the user's role and memberships.
+        removed:
+          type: boolean
+          description: removed is true once the ban has removed them.
         actor_pubkey:
           oneOf: [{type: string}, {type: "null"}]
-          description: actor_pubkey and updated_at describe the newer of the two.
+          description: actor_pubkey and updated_at describe the newer of the ban and the timeout.
         updated_at: {type: string, format: date-time}
       type: object
       required:
@@ -6247,6 +6263,9 @@ components:
         role:
           type: string
           description: role is the channel role in a list of a channel's members, and the community role in other lists. Guests see only their own role in the community.
+        deactivated:
+          type: boolean
+          description: deactivated marks a channel's member who is banned, or is the agent of a banned owner.
       type: object
       required: [pubkey]
       description: User is an entry of a list of people.

@@ -110,6 +110,9 @@ func (w workspace) getChannel(ctx context.Context, in channelArg) (string, error
 	users, err := w.relay.Labeled(ctx, list.Users)
 	var members []string
 	for _, u := range users {
+		if u.Deactivated {
+			continue
+		}
 		label := userLabel(u.Name, u.PubKey)
 		if u.Role != "member" {
 			label += " (" + u.Role + ")"

@@ -38,6 +38,9 @@ var sanctionTableUsers = map[string][]string{
 		"services/ingest/internal/admin/moderation.sqlResumeExpiry",
 		"services/ingest/internal/admin/moderation.sqlExpiredBans",
 		"services/ingest/internal/admin/moderation.sqlDeleteExpiredBans",
+		"services/ingest.resets",
+		"services/ingest/internal/admin/moderation.dueBans",
+		"services/ingest/internal/admin/moderation.sqlRecordRemoval",
 		"services/ingest/internal/admin/moderation.sqlTimeOut",
 		"services/ingest/internal/admin/moderation.sqlDefaultTimeout",
 		"services/ingest/internal/admin/moderation.sqlUntimeout",
@@ -63,6 +66,7 @@ var sanctionTableUsers = map[string][]string{
 	"reports when a cached decision expires": {"services/search/internal/store.sqlTopicAccess"},
 	"copies or deletes a whole community": {
 		"pkg/model/schema.tables",
+		"services/apiary/internal/backup.sqlDelayRemovals",
 		"services/ingest/internal/admin/importer.sqlMemberTags",
 	},
 }

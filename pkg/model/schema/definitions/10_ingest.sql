@@ -90,6 +90,20 @@ SELECT i.community_id, i.pubkey, false FROM ingest.archived_identities i
 WHERE i.imported OR i.replaced_by IS NOT NULL;
 GRANT SELECT ON ingest.effective_bans TO apiary_ingest, apiary_search, apiary_media;
 
+-- The time for which a ban had an end does not count toward the removal (ADR 201). An expired ban's row can linger,
+-- and its key can be a member again. This is a trigger, so that it also covers the bans of release 0.7.0.
+CREATE OR REPLACE FUNCTION ingest.restart_ban() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    NEW.kept_since := now();
+    RETURN NEW;
+END
+$$;
+
+CREATE OR REPLACE TRIGGER restart_ban BEFORE UPDATE OF expires_at ON ingest.banned_pubkeys FOR EACH ROW
+WHEN (OLD.expires_at IS NOT NULL AND (OLD.kept_since IS NOT NULL OR OLD.expires_at <= now())
+    AND current_setting('apiary.restoring', true) IS DISTINCT FROM 'on')
+EXECUTE FUNCTION ingest.restart_ban();
+
 -- The keys that cannot write for now.
 CREATE OR REPLACE VIEW ingest.effective_timeouts AS
 SELECT t.community_id, t.pubkey, t.expires_at FROM ingest.timeouts t

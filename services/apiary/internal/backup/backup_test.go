@@ -278,6 +278,17 @@ func TestBegin_LastsUntilAFullBackupSucceeds(t *testing.T) {
 	require.Zero(t, r.number(`unfinished::integer FROM ingest.backup_state`))
 }
 
+func TestRestore_RestartsTheDaysUntilABanRemoves(t *testing.T) {
+	source := newSource(t)
+	source.exec(`INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by, kept_since, former_rank)
+VALUES (1, sha256('a'), '', now() - interval '29 days', ''), (1, sha256('b'), '', NULL, 'owner')`)
+	target := newRelay(t, pgtest.Empty(t))
+	require.NoError(t, target.restore(source.backup("")))
+	const bans = `count(*) FROM ingest.banned_pubkeys WHERE `
+	require.Equal(t, 1, target.number(bans+`kept_since > now() - interval '1 day'`))
+	require.Equal(t, 1, target.number(bans+`kept_since IS NULL AND former_rank = 'owner'`))
+}
+
 func TestRestore_RemembersAClockThatWasBehind(t *testing.T) {
 	source := newSource(t)
 	source.exec(`INSERT INTO public.apiary_clock_errors VALUES (24, '2001-01-01', '2001-01-02')`)

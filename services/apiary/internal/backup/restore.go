@@ -107,6 +107,12 @@ SET first_shown = least(e.first_shown, excluded.first_shown), last_shown = great
 UPDATE ingest.communities
 SET hold_changed_at = greatest(clock_timestamp(), $2, (SELECT confirmed_at FROM public.apiary_clock)) WHERE id = $1`
 
+	// The operator may be restoring in order to undo the removal that follows a ban.
+	sqlDelayRemovals = `
+UPDATE ingest.banned_pubkeys SET kept_since = greatest(clock_timestamp(), $2,
+    (SELECT confirmed_at FROM public.apiary_clock))
+WHERE community_id = $1 AND kept_since IS NOT NULL`
+
 	// The operator may be restoring in order to undo a retention policy.
 	sqlDelayRetention = `
 UPDATE ingest.communities SET retention_due_at = clock_timestamp() + interval '1 day'
@@ -272,6 +278,9 @@ func (s *restore) run(ctx context.Context) error {
 		}
 		if _, err := s.tx.Exec(ctx, sqlRestartTrash, c.ID, s.archive.Time); err != nil {
 			return fmt.Errorf("restart the trash's period: %w", err)
+		}
+		if _, err := s.tx.Exec(ctx, sqlDelayRemovals, c.ID, s.archive.Time); err != nil {
+			return fmt.Errorf("delay the removal of banned members: %w", err)
 		}
 		tag, err := s.tx.Exec(ctx, sqlDelayRetention, c.ID)
 		if err != nil {

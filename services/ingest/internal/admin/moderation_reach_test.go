@@ -144,7 +144,7 @@ func TestAdoption_NeedsAccessToTheChannel(t *testing.T) {
 	f := newDen(t)
 	site := []nostrtest.Option{nostrtest.Tag("d", "site"), nostrtest.Tag("buzz-channel", "den")}
 	f.MustSend("bob", nostr.KindGitRepository, "", site...)
-	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("bob")))
+	f.Moderate(moderation.UnallowPubKey(nostrtest.PubKey("bob")))
 	site = append(site, nostrtest.Tag(gitrepo.AdoptTag))
 	require.Contains(t, f.Send("owner", nostr.KindGitRepository, "", site...).Message, "only an admin")
 	f.MustSend("ann", nostr.KindGitRepository, "", site...)

@@ -174,18 +174,17 @@ SELECT concat_ws(' ', (SELECT role FROM ingest.community_members WHERE pubkey = 
 		return list
 	}
 	f.PutMember(f.Community, "bob", policy.RoleAdmin)
-	for h, visibility := range map[string]string{"kept": "private", "deleted": "private", "hidden": "open"} {
+	for h, visibility := range map[string]string{"kept": "private", "deleted": "private"} {
 		send("alice", nostr.KindCreateChannel, h, nostrtest.Tag("name", h), nostrtest.Tag("visibility", visibility))
 		send("alice", nostr.KindPutUser, h, storetest.P("bob"), nostrtest.Tag("role", "owner"))
 	}
 	f.Moderate(moderation.BanPubKey(bob))
 	f.Moderate(moderation.BanPubKey(bob))
-	require.Equal(t, "admin deleted:owner hidden:owner kept:owner", access())
+	require.Equal(t, "admin deleted:owner kept:owner", access())
 	require.NotContains(t, f.MemberList(f.Community), bob.String())
-	send("alice", nostr.KindEditMetadata, "hidden", nostrtest.Tag("visibility", "private"))
 	send("alice", nostr.KindDeleteChannel, "deleted")
 	f.MustAccept(f.Command(f.Community, "owner", nostr.KindUnban, storetest.P("bob")))
-	require.Equal(t, "admin kept:owner", access(), "Alice made a channel private without seeing Bob in it")
+	require.Equal(t, "admin kept:owner", access())
 	require.Contains(t, f.MemberList(f.Community), bob.String())
 
 	f.PutMember(f.Community, "bob", policy.RoleGuest)

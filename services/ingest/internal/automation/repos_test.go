@@ -125,8 +125,11 @@ func TestSave_ChannelAdminAdopts(t *testing.T) {
 	for name, remove := range map[string]func(*reposFixture){
 		"removed": func(f *reposFixture) { f.manage(nostr.KindRemoveUser, storetest.P("bob")) },
 		"guest":   func(f *reposFixture) { f.manage(nostr.KindPutUser, storetest.P("bob"), nostrtest.Tag("role", "guest")) },
-		"banned": func(f *reposFixture) {
+		"banned and then removed": func(f *reposFixture) {
 			f.MustAccept(f.Command(f.Community, "admin", nostr.KindBan, storetest.P("bob")))
+			require.Contains(f.T, f.adopt("alice", "alice"), "still a member")
+			require.Contains(f.T, f.adopt("admin", "alice"), "still a member")
+			f.manage(nostr.KindRemoveUser, storetest.P("bob"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -66,31 +66,56 @@ func TestStandIn_IsAnAdminOrElseAMember(t *testing.T) {
 	h.Exec(`INSERT INTO ingest.leases (community_id, pubkey) VALUES ($1, $2)`, storetest.Key("alice"))
 	require.Empty(t, managers(), "the owner only needs to sign in")
 	h.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
+	require.Empty(t, managers(), "the owner's ban can be lifted")
+	require.Equal(t, before, h.members())
+	h.Moderate(moderation.UnallowPubKey(nostrtest.PubKey("alice")))
 	require.Equal(t, []string{"carol"}, managers())
 	h.Moderate(moderation.BanPubKey(nostrtest.PubKey("carol")))
+	require.Empty(t, managers(), "the admin's ban can be lifted")
+	h.Moderate(moderation.UnallowPubKey(nostrtest.PubKey("carol")))
 	require.Equal(t, []string{"bob"}, managers())
-	h.mustReject("target is not a relay member",
-		"bob", nostr.KindPutUser, storetest.P("carol"), nostrtest.Tag("role", "owner"))
-	h.Moderate(moderation.UnbanPubKey(nostrtest.PubKey("alice")))
-	require.Empty(t, managers())
-	require.Equal(t, before, h.members())
 }
 
-func TestStandIn_CannotOustTheBannedOwner(t *testing.T) {
+func TestStandIn_WaitsForTheAgentOfABannedPerson(t *testing.T) {
 	h := newChannelFixture(t, nostrtest.Tag("private"))
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"))
+	require.NoError(t, h.Attest(h.Community, "alice", "carol", time.Time{}))
+	h.Moderate(moderation.BanPubKey(nostrtest.PubKey("carol")))
+	require.False(t, h.manages("bob"))
+	h.Moderate(moderation.UnallowPubKey(nostrtest.PubKey("carol")))
+	require.True(t, h.manages("bob"))
+}
+
+func TestRemoveUser_TreatsABannedMemberByTheirRole(t *testing.T) {
+	h := newChannelFixture(t, nostrtest.Tag("private"))
+	for user, role := range map[string]string{"bob": "owner", "erin": "owner", "carol": "admin", "dave": "member"} {
+		h.mustSend("alice", nostr.KindPutUser, storetest.P(user), nostrtest.Tag("role", role))
+	}
+	for _, user := range []string{"alice", "dave", "erin"} {
+		h.Moderate(moderation.BanPubKey(nostrtest.PubKey(user)))
+	}
+	h.mustReject("only owners may grant or revoke ownership", "carol", nostr.KindRemoveUser, storetest.P("alice"))
+	h.mustReject("target is not a relay member",
+		"bob", nostr.KindPutUser, storetest.P("dave"), nostrtest.Tag("role", "owner"))
+	h.mustSend("carol", nostr.KindRemoveUser, storetest.P("dave"))
+	h.mustSend("bob", nostr.KindRemoveUser, storetest.P("alice"))
+	h.mustSend("bob", nostr.KindPutUser, storetest.P("erin"), nostrtest.Tag("role", "member"))
+	require.Equal(t, rolesByKey("bob", "owner", "carol", "admin", "erin", "member"), h.members())
+}
+
+func TestEdit_MakingAChannelPrivateKeepsOnlyBannedOwners(t *testing.T) {
+	h := newChannelFixture(t)
+	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"))
+	h.mustSend("alice", nostr.KindPutUser, storetest.P("carol"), nostrtest.Tag("role", "admin"))
 	h.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
-	h.mustSend("bob", nostr.KindPutUser, storetest.P("bob"), nostrtest.Tag("role", "owner"))
-	const refusal = "an owner keeps their role while they are banned or deactivated"
-	h.mustReject(refusal, "bob", nostr.KindRemoveUser, storetest.P("alice"))
-	h.mustReject(refusal, "bob", nostr.KindPutUser, storetest.P("alice"), nostrtest.Tag("role", "member"))
-	h.Moderate(moderation.UnbanPubKey(nostrtest.PubKey("alice")))
-	require.True(t, h.manages("alice"))
+	h.Moderate(moderation.BanPubKey(nostrtest.PubKey("bob")))
+	h.mustSend("carol", nostr.KindEditMetadata, nostrtest.Tag("visibility", "private"))
+	require.Equal(t, rolesByKey("alice", "owner", "carol", "admin"), h.members())
 }
 
 func TestStandIn_IsNobodyWhoMerelyJoinsAnOpenChannel(t *testing.T) {
 	h := newChannelFixture(t)
-	h.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
+	h.Moderate(moderation.UnallowPubKey(nostrtest.PubKey("alice")))
 	h.mustSend("stranger", nostr.KindJoinRequest)
 	require.False(t, h.manages("stranger"))
 	require.True(t, h.manages("owner"))

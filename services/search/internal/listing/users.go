@@ -54,17 +54,22 @@ type userRow struct {
 }
 
 var (
-	sqlChannel = stmt.Query[channelArgs, scope](access.ReaderCTE + `
-SELECT ch.id AS channel, ch.type = 'dm' AS direct FROM ingest.channels ch
-WHERE ch.community_id = @community AND ch.h = @h AND ` + access.ReaderAdmitted + ` AND ` + access.ReadableChannel)
+	sqlChannel = stmt.Query[channelArgs, scope](access.ReaderCTE+`
+SELECT ch.id AS channel, ch.type = 'dm' AS direct, ch.type <> 'dm' AND (
+    `+access.ModeratorRole(access.StoredChannelRole("@community", "ch.id", self))+`
+    OR `+access.Moderator("@community", self)+` OR `+access.StandsIn("@community", "ch", self)+`) AS manages
+FROM ingest.channels ch
+WHERE ch.community_id = @community AND ch.h = @h AND `+access.ReaderAdmitted+` AND `+access.ReadableChannel,
+		stmt.Uses("channel_members_order"))
 
 	sqlTotal = stmt.Query[struct{ access.Reader }, int](access.ReaderCTE+`
 SELECT CASE WHEN `+access.ReaderAdmitted+` IS NOT TRUE THEN 0 WHEN `+isGuest+` THEN 1
     ELSE (SELECT count(*) FROM ingest.community_members WHERE community_id = @community)
         - (SELECT count(*) FROM ingest.banned_pubkeys b
             CROSS JOIN ingest.community_members_by_pubkey(@community, b.pubkey)
-            WHERE b.community_id = @community AND (b.expires_at > now()) IS NOT FALSE) END`,
-		stmt.ScansCommunity("banned_pubkeys", "community_members"))
+            WHERE b.community_id + 0 = @community AND b.kept_since IS NOT NULL
+                AND (b.expires_at > now()) IS NOT FALSE) END`,
+		stmt.Uses("banned_pubkeys_kept"), stmt.ScansCommunity("community_members"))
 
 	sqlChannelMembers = users(`
 SELECT m.pubkey, m.role, `+position+` `+membersOf("@channel")+` AND `+position+` > @after
@@ -120,13 +125,17 @@ func roleOf(key string) string {
 }
 
 // listed is false for an imported author and a banned key, except in a conversation, as in kind 39002.
-func listed(key string) string { return `(@direct OR ` + access.Listed("@community", key) + `)` }
+// A channel's managers also see the banned keys, so that they can remove them.
+func listed(key string) string {
+	return `(@direct OR CASE WHEN @manages THEN NOT ` + access.Retired("@community", key) + `
+        ELSE ` + access.Listed("@community", key) + ` END)`
+}
 
 // users returns a statement that adds the profile to a page of source, whose sorted rows have a key, a role
 // and a position.
 func users(source string, options ...stmt.Option) func(usersArgs) *stmt.Rows[userRow] {
 	return stmt.Query[usersArgs, userRow](access.ReaderCTE+`
-SELECT u.position, u.pubkey, u.role, (
+SELECT u.position, u.pubkey, u.role, @manages AND NOT `+access.Listed("@community", "u.pubkey")+` AS deactivated, (
     SELECT e.body FROM ingest.addresses a
     CROSS JOIN ingest.events_by_id(@community, a.id) AS e
     WHERE a.community_id = @community AND a.kind = 0 AND a.pubkey = u.pubkey AND a.d = ''
@@ -147,6 +156,8 @@ type scope struct {
 	Members bool
 	Channel int64
 	Direct  bool
+	// Manages is true if the reader manages the channel.
+	Manages bool
 	// Within, unless it is nil, limits a list by name to the members of these channels.
 	Within []string
 }

@@ -46,6 +46,9 @@ type Restriction struct {
 	DecidedBy []byte
 	DecidedAt time.Time
 	ExpiresAt *time.Time
+	// KeptSince is nil for a timeout, and for a ban that has removed the key's memberships.
+	KeptSince  *time.Time
+	Role, Rank string
 }
 
 type decisionsArgs struct {
@@ -137,11 +140,11 @@ FROM ingest.moderation_actions WHERE community_id = $1 ORDER BY id DESC LIMIT $2
 
 // The rows are then sorted.
 var sqlRestrictions = stmt.Query2[tenant.ID, int, Restriction](`
-SELECT * FROM (
-    SELECT pubkey, true AS banned, reason, decided_by, decided_at, expires_at FROM ingest.banned_pubkeys
+SELECT b.*, `+access.StoredRole("$1", "b.pubkey")+` AS role, `+access.Rank("$1", "b.pubkey")+` AS rank FROM (
+    SELECT pubkey, true AS banned, reason, decided_by, decided_at, expires_at, kept_since FROM ingest.banned_pubkeys
     WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())
     UNION ALL
-    SELECT pubkey, false, reason, decided_by, decided_at, expires_at FROM ingest.timeouts
+    SELECT pubkey, false, reason, decided_by, decided_at, expires_at, NULL FROM ingest.timeouts
     WHERE community_id = $1 AND expires_at > now()
 ) AS b ORDER BY `+byOwnerLast+`, decided_at DESC, pubkey LIMIT $2`, stmt.ScansCommunity("banned_pubkeys", "timeouts"))
 

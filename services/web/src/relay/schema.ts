@@ -237,7 +237,7 @@ export interface paths {
         };
         /**
          * Lists a channel's owners, admins and other members, each in order of joining
-         * @description With q, it lists them by name. A hidden channel gets 404, as a missing channel does. Caller: member.
+         * @description With q, it lists them by name. A hidden channel gets 404, as a missing channel does. Only the channel's managers get its deactivated members. Caller: member.
          */
         get: operations["ListChannelMembers"];
         put?: never;
@@ -987,7 +987,7 @@ export interface paths {
         put?: never;
         /**
          * Bans people permanently, and revokes everything that acts for them
-         * @description The caller must outrank each person, so only OffboardMember can offboard an owner. Either all of the people are offboarded, or none is. Memberships and roles stay, and count again if the ban is lifted. Repeating the call is harmless. Caller: moderator. Maximum body: 16 KiB.
+         * @description The caller must outrank each person, so only OffboardMember can offboard an owner. Either all of the people are offboarded, or none is. Memberships and roles count again if the ban is lifted within 30 days. Repeating the call is harmless. Caller: moderator. Maximum body: 16 KiB.
          */
         post: operations["Offboard"];
         delete?: never;
@@ -3711,7 +3711,7 @@ export interface components {
             ttl?: number;
             /** @description role is the caller's role in the channel. It is absent for a non-member. */
             role?: string;
-            /** @description stands_in is true if the caller has an owner's powers, because no owner of the channel has access. */
+            /** @description stands_in is true if the caller has an owner's powers, because the channel has no owner. */
             stands_in?: boolean;
             /** @description member_count omits banned members and unclaimed imported authors, unless kind 39002 is truncated. */
             member_count: number;
@@ -4895,10 +4895,12 @@ export interface components {
             /** @description person is a public key, or names a company account by its verified email address, its ID, or its SCIM userName or externalId. */
             person: string;
         };
-        /** @description Reinstatement says what ReinstateMember has changed. All fields but PubKey are false if nothing kept the person out. */
+        /** @description Reinstatement says what ReinstateMember has changed. The flags are false if nothing kept the person out. */
         Reinstatement: {
             /** @description pubkey is absent if the person's account has no key. Their next sign-in then gives it one. */
             pubkey?: string;
+            /** @description role is absent if the key is not a member, as after a ban of more than 30 days. */
+            role?: string;
             /** @description unbanned is true if the key was banned, and reactivated if the account was deactivated. */
             unbanned: boolean;
             reactivated: boolean;
@@ -4999,7 +5001,18 @@ export interface components {
             ban_reason: string | null;
             muted_until: string | null;
             mute_reason: string | null;
-            /** @description actor_pubkey and updated_at describe the newer of the two. */
+            /** @description role is the community role that the user has, or gets back when the ban is lifted. */
+            role?: string;
+            /** @description rank is the user's role, or the one that the ban has removed. Only a higher role can lift the ban. */
+            rank?: string;
+            /**
+             * Format: date-time
+             * @description removal_at is the earliest time at which a ban without an end removes the user's role and memberships.
+             */
+            removal_at?: string;
+            /** @description removed is true once the ban has removed them. */
+            removed?: boolean;
+            /** @description actor_pubkey and updated_at describe the newer of the ban and the timeout. */
             actor_pubkey: string | null;
             /** Format: date-time */
             updated_at: string;
@@ -5696,6 +5709,8 @@ export interface components {
             name?: string;
             /** @description role is the channel role in a list of a channel's members, and the community role in other lists. Guests see only their own role in the community. */
             role?: string;
+            /** @description deactivated marks a channel's member who is banned, or is the agent of a banned owner. */
+            deactivated?: boolean;
         };
         /** @description UserPage is a page of people. */
         UserPage: {

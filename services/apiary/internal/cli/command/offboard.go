@@ -23,8 +23,9 @@ func (f *OffboardFlags) Request(keys []nostr.PubKey) api.OffboardRequest {
 
 // orphanFates says what becomes of each type of api.Orphan.
 var orphanFates = map[string]string{
-	"agent": "revoked", "repository": "stays; an admin can adopt it", "webhook": "stopped", "workflow": "stopped",
-	"channel": "stays; its remaining people or the moderators manage it",
+	"agent": "revoked", "webhook": "stopped", "workflow": "stopped",
+	"repository": "stays; an admin can adopt it once they are out of its channel",
+	"channel":    "stays; its remaining people can take over after 30 days",
 }
 
 // Report prints the result of Request. Unless the flags chose a mode, it then returns a usage error, so that no
@@ -43,7 +44,8 @@ func (f *OffboardFlags) Report(env Env, out api.Offboarding) error {
 	if err := printSection(env, verb+":", keyRows(out.People)); err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Out, "This bans them, and revokes their %s.\n\n", Printable(strings.Join(out.Revoked, ", ")))
+	fmt.Fprintf(env.Out, "This bans them, and revokes their %s.\n", Printable(strings.Join(out.Revoked, ", ")))
+	fmt.Fprint(env.Out, "Unless the ban is lifted within 30 days, they also lose their role and channels.\n\n")
 	if err := printSection(env, "These lose their owner:", orphanRows(out.Orphans)); err != nil {
 		return err
 	}

@@ -161,6 +161,9 @@ func (c *channelMembersCmd) Run(ctx context.Context, env command.Env) error {
 			return err
 		}
 		return command.List(env, members, []any{"PUBKEY", "ROLE", "NAME"}, func(m api.User) []any {
+			if m.Deactivated {
+				m.Role += " (deactivated)"
+			}
 			return []any{m.PubKey, m.Role, m.Name}
 		})
 	})

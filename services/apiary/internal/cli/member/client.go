@@ -58,7 +58,7 @@ type Client struct {
 	Identity  identityCommands `cmd:"" help:"Replace lost keys, and assign imported authors to members."`
 	Offboard  offboardCmd      `cmd:"" help:"Ban a person who is leaving, and revoke all that acts for them. Shows the consequences first."`
 	Ban       banCmd           `cmd:"" help:"Ban a user from the community."`
-	Unban     unbanCmd         `cmd:"" help:"Lift a ban."`
+	Unban     unbanCmd         `cmd:"" help:"Lift a ban. After 30 days of a permanent ban, the role and channels do not return."`
 	Timeout   timeoutCmd       `cmd:"" help:"Temporarily prevent a user from posting."`
 	Untimeout untimeoutCmd     `cmd:"" help:"Lift a timeout."`
 	Report    reportCmd        `cmd:"" help:"Report an event to the moderators."`

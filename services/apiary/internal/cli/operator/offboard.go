@@ -52,5 +52,9 @@ func (c *reinstateCmd) Run(ctx context.Context, env command.Env) error {
 	if len(changes) == 0 {
 		return env.Print(out, "%s is neither banned nor deactivated in %s", c.Person, c.Host)
 	}
+	if out.Role == "" && !out.PubKey.IsZero() {
+		env.Notef("the person is not a member; unless company sign-in admits them, run: "+
+			"apiary community member-add %s %s --role ROLE", c.Host, out.PubKey)
+	}
 	return env.Print(out, "reinstated %s in %s: %s", c.Person, c.Host, strings.Join(changes, ", "))
 }

@@ -120,7 +120,7 @@ func applyAgent(ctx context.Context, c *change) error {
 }
 
 func applySanction(ctx context.Context, c *change) error {
-	role, err := c.tx.StoredRole(ctx, c.key)
+	role, err := c.tx.Rank(ctx, c.key)
 	switch {
 	case err != nil:
 		return err

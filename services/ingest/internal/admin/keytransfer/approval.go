@@ -45,7 +45,7 @@ type moderatorsArgs struct {
 
 // sqlModerators returns the moderators other than key @target and agents, and whether each is user
 // @actor or has approved the transfer to key @successor in mode @mode. It reads all members, which is
-// acceptable for a rare command.
+// acceptable for a rare command. A banned moderator counts, or a ban would let an owner act alone.
 var sqlModerators = stmt.Query[moderatorsArgs, moderator](`
 SELECT m.pubkey, m.role = 'owner' AS owner, `+roleSince+` <= now() - @tenure::interval AS tenured,
     EXISTS (SELECT FROM ingest.people p WHERE p.community_id = @community AND p.pubkey = m.pubkey
@@ -59,7 +59,7 @@ SELECT m.pubkey, m.role = 'owner' AS owner, `+roleSince+` <= now() - @tenure::in
 FROM ingest.community_members m
 LEFT JOIN ingest.identity_providers provider ON provider.community_id = @community
 WHERE m.community_id = @community AND `+access.ModeratorRole("m.role")+` AND m.pubkey <> @target
-    AND `+access.OwnerOf("@community", "m.pubkey")+` IS NULL AND NOT `+access.Barred("@community", "m.pubkey")+`
+    AND `+access.OwnerOf("@community", "m.pubkey")+` IS NULL AND NOT `+access.Retired("@community", "m.pubkey")+`
 ORDER BY m.pubkey`, stmt.ScansCommunity("community_members"))
 
 var sqlPendingTransfers = stmt.Query2[tenant.ID, time.Duration, api.PendingTransfer](`

@@ -23,7 +23,8 @@ SELECT b.pubkey IS NOT NULL AND coalesce(b.expires_at > now(), true) AS banned, 
 FROM (SELECT) AS one
 LEFT JOIN ingest.banned_pubkeys b ON b.community_id = $1 AND b.pubkey = $2`)
 
-// sqlMoveSanctions moves the ban and the timeout of key $2 to key $3.
+// sqlMoveSanctions moves the ban and the timeout of key $2 to key $3. The claimant of an imported author has
+// memberships of their own, so their days until the removal start anew.
 var sqlMoveSanctions = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
 WITH ban AS (
     DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2 RETURNING *
@@ -35,11 +36,13 @@ WITH ban AS (
     ON CONFLICT (community_id, pubkey) DO UPDATE SET expires_at = greatest(t.expires_at, excluded.expires_at)
 )
 INSERT INTO ingest.banned_pubkeys AS b (community_id, pubkey, reason, decided_by, decided_at, expires_at,
-    postponed_expiry, by_operator)
-SELECT $1, $3, reason, decided_by, decided_at, expires_at,
-    postponed_expiry, by_operator FROM ban
+    postponed_expiry, by_operator, former_rank, kept_since)
+SELECT $1, $3, reason, decided_by, decided_at, expires_at, postponed_expiry, by_operator, former_rank,
+    CASE WHEN (SELECT i.imported FROM ingest.archived_identities i WHERE i.community_id = $1 AND i.pubkey = $2)
+        THEN now() ELSE kept_since END
+FROM ban
 ON CONFLICT (community_id, pubkey) DO UPDATE SET reason = excluded.reason, expires_at = excluded.expires_at,
-    postponed_expiry = excluded.postponed_expiry, by_operator = excluded.by_operator
+    postponed_expiry = excluded.postponed_expiry, by_operator = excluded.by_operator, former_rank = excluded.former_rank
 WHERE NOT b.by_operator`)
 
 var sqlDisown = stmt.Exec3[tenant.ID, nostr.PubKey, string](`

@@ -134,8 +134,12 @@ func authorizeRoles(actor, target policy.Role) policy.Verdict {
 
 // authorize checks that the actor may sanction target.
 func authorize(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.Verdict, error) {
-	actorRole, targetRole, err := membership.Roles(ctx, tx, target)
-	return authorizeRoles(actorRole, targetRole), err
+	actor, err := tx.ActiveRole(ctx, tx.Actor)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	rank, err := tx.Rank(ctx, target)
+	return authorizeRoles(actor, rank), err
 }
 
 // authorizeWithAgents checks that the actor may sanction target and all of target's agents, which
@@ -159,7 +163,8 @@ func authorizeWithAgents(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (
 	return authorizeRoles(actor, agent), err
 }
 
-// ban denies the target access, and revokes its delegations. Its memberships and roles stay (ADR 201).
+// ban denies the target access, and revokes its delegations. Its memberships and roles stay until
+// Store.RemoveLeavers ends them (ADR 201).
 func ban(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	if err := cutOff(ctx, tx, s.Target); err != nil {
 		return err

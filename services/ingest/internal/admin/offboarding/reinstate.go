@@ -37,6 +37,11 @@ func (s *Server) reinstate(ctx context.Context, tx *txn.Tx, name string) (out ap
 		if out.Unbanned, err = moderation.Reinstate(ctx, tx, p.PubKey); err != nil {
 			return out, err
 		}
+		role, err := tx.ActiveRole(ctx, p.PubKey)
+		if err != nil {
+			return out, err
+		}
+		out.Role = string(role)
 	}
 	tx.Audit(audit.UserReinstated, object.With("unbanned", strconv.FormatBool(out.Unbanned)).
 		With("key_detached", strconv.FormatBool(out.KeyDetached)))

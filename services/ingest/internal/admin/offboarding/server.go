@@ -67,7 +67,7 @@ func authorize(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 	if err != nil {
 		return err
 	}
-	role, err := tx.StoredRole(ctx, key)
+	role, err := tx.Rank(ctx, key)
 	if err != nil {
 		return err
 	}

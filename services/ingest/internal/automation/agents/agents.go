@@ -415,7 +415,7 @@ func checkRevoker(ctx context.Context, r txn.Reader, agent nostr.PubKey) (nostr.
 	if owner != r.Actor && !role.Moderates() {
 		return owner, errNoAgent
 	}
-	theirs, err := r.StoredRole(ctx, owner)
+	theirs, err := r.Rank(ctx, owner)
 	if theirs == access.RoleOwner && role != access.RoleOwner {
 		return owner, errOwnersAgent
 	}

@@ -22,7 +22,7 @@ type accessRow struct {
 	Role           gitrepo.Role
 	Owner          bool
 	CommunityAdmin bool
-	OwnerActive    bool
+	OwnerIsMember  bool
 }
 
 // sqlAccess uses primary keys only. A community admin counts only if they can read the channel, or it was erased.
@@ -36,7 +36,7 @@ SELECT coalesce(ch.h, '') AS channel,
         AS community_admin,
     ` + access.StoredChannelRole("$1", "r.channel_id", "r.owner") + ` NOT IN ('', 'guest')
     AND NOT ` + access.Guest("$1", "r.owner") + `
-    AND NOT ` + access.Barred("$1", "r.owner") + ` AS owner_active
+    AND NOT ` + access.Retired("$1", "r.owner") + ` AS owner_is_member
 FROM media.repositories r
 LEFT JOIN ingest.channels_by_id($1, r.channel_id) AS ch ON true
 WHERE r.community_id = $1 AND r.name = $2`)
@@ -58,7 +58,7 @@ type actorAccess struct {
 	channel               string       // empty if the channel was erased
 	role                  gitrepo.Role // in that channel; empty for a guest of the community
 	owner, communityAdmin bool
-	ownerActive           bool // the owner is in the channel, and neither a guest nor banned
+	ownerIsMember         bool // even during a ban; false for a guest and a retired key
 }
 
 func readAccess(ctx context.Context, tx *txn.Tx, name string) (a actorAccess, err error) {
@@ -68,7 +68,7 @@ func readAccess(ctx context.Context, tx *txn.Tx, name string) (a actorAccess, er
 	a.role = row.Role
 	a.owner = row.Owner
 	a.communityAdmin = row.CommunityAdmin
-	a.ownerActive = row.OwnerActive
+	a.ownerIsMember = row.OwnerIsMember
 	return a, err
 }
 
@@ -86,7 +86,7 @@ func (a actorAccess) authorize(next gitrepo.Announcement) policy.Verdict {
 		return policy.Restricted("another user has a repository with this name")
 	case !a.hasRole(gitrepo.Admin):
 		return policy.Restricted("only an admin of its channel or of the community can adopt a repository")
-	case a.ownerActive:
+	case a.ownerIsMember:
 		return policy.Restricted("the repository's owner is still a member of its channel")
 	}
 	// Otherwise, a community admin could read a private channel's code.

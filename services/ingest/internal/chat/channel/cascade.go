@@ -37,10 +37,10 @@ SELECT m.channel_id, m.pubkey, m.role, `+position+` AS position FROM unnest($2::
 CROSS JOIN LATERAL (SELECT * FROM ingest.channel_members WHERE community_id = $1 AND pubkey = q.pubkey OFFSET 0) AS m
 JOIN ingest.channels_by_id($1, m.channel_id) AS c ON c.type <> 'dm'`, stmt.Uses("channel_members_pubkey"))
 
-// sqlBannedMembers omits those whom a linked group has added.
+// sqlBannedMembers omits owners, and those whom a linked group has added.
 var sqlBannedMembers = stmt.Query2[tenant.ID, int64, nostr.PubKey](`
 SELECT m.pubkey FROM ingest.channel_members m WHERE m.community_id = $1 AND m.channel_id = $2 AND NOT m.from_group
-    AND NOT `+access.Listed("$1", "m.pubkey")+` AND NOT `+access.Retired("$1", "m.pubkey"),
+    AND m.role <> 'owner' AND NOT `+access.Listed("$1", "m.pubkey")+` AND NOT `+access.Retired("$1", "m.pubkey"),
 	stmt.Uses("channel_members_pkey"))
 
 const (
@@ -119,8 +119,9 @@ func Relist(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) error {
 	return emitMemberLists(ctx, tx, hs)
 }
 
-// removeBanned removes the banned members of a channel that becomes private. Its member list did not show them
-// to whoever made that choice, so the end of a ban would let an outsider in.
+// removeBanned removes the banned members of a channel that becomes private. Other apps' lists do not show
+// them to whoever makes that choice, so the end of a ban would let an outsider in. Owners stay, or an admin could
+// take the channel this way.
 func removeBanned(ctx context.Context, tx *txn.Tx, ch *Channel) error {
 	banned, err := sqlBannedMembers(tx.Community, ch.ID).All(ctx, tx.Conn)
 	if err != nil {

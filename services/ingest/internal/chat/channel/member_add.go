@@ -275,8 +275,6 @@ func authorizePuts(
 			v, err = authorizeNewMember(ctx, tx, p.Target)
 		case len(list) > 1:
 			v = policy.Invalid("changing a member's role requires an event with one p tag")
-		default:
-			v, err = protectBannedOwner(ctx, tx, ch, p.Target)
 		}
 		if !v.Accepted() && len(list) > 1 {
 			v.Message += "; no member was added, because of " + p.Target.String()

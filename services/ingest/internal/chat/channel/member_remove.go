@@ -63,22 +63,7 @@ func removeUser(ctx context.Context, tx *txn.Tx, r *RemoveUser) (policy.Verdict,
 	if v := r.Authorize(ch, r.Target == actor); !v.Accepted() {
 		return v, nil
 	}
-	if v, err := protectBannedOwner(ctx, tx, ch, r.Target); err != nil || !v.Accepted() {
-		return v, err
-	}
 	return removalResponse(ch), removeMember(ctx, tx, ch, r.Target)
-}
-
-// protectBannedOwner rejects the removal or demotion of an owner during a ban. A stand-in could otherwise turn a
-// short or mistaken ban into the loss of the channel.
-func protectBannedOwner(ctx context.Context, tx *txn.Tx, ch *Channel, target nostr.PubKey) (policy.Verdict, error) {
-	if ch.TargetRole != RoleOwner {
-		return policy.Verdict{}, nil
-	}
-	if barred, err := tx.IsBarred(ctx, target); err != nil || !barred {
-		return policy.Verdict{}, err
-	}
-	return policy.Restricted("an owner keeps their role while they are banned or deactivated"), nil
 }
 
 // Leave is the payload of kind 9022.

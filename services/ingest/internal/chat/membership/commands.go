@@ -46,9 +46,9 @@ func checkGrantable(role policy.Role) policy.Verdict {
 	return policy.Invalid("role must be admin, member or guest")
 }
 
-// isDemotion reports whether a change lowers a role. No other change applies to a banned member.
-func isDemotion(from, to policy.Role) bool {
-	return slices.Index(roleOrder, to) < slices.Index(roleOrder, from)
+// IsHigher reports whether role is higher than other.
+func IsHigher(role, other policy.Role) bool {
+	return slices.Index(roleOrder, role) > slices.Index(roleOrder, other)
 }
 
 // Assign adds a member or changes a member's role, if tx.Actor could do so with kind 9030 or 9032.
@@ -67,7 +67,7 @@ func Assign(ctx context.Context, tx *txn.Tx, key nostr.PubKey, role policy.Role)
 	if !v.Accepted() {
 		return v, nil
 	}
-	if !isDemotion(target, role) {
+	if !IsHigher(target, role) { // a banned member can only be demoted
 		if barred, err := tx.IsBarred(ctx, key); err != nil || barred {
 			return TargetBanned, err
 		}
@@ -236,7 +236,7 @@ func changeRole(ctx context.Context, tx *txn.Tx, r *ChangeRole) (policy.Verdict,
 	if v := r.authorize(tx.Actor, actor, target); !v.Accepted() {
 		return v, nil
 	}
-	if !isDemotion(target, r.Role) {
+	if !IsHigher(target, r.Role) { // a banned member can only be demoted
 		if barred, err := tx.IsBarred(ctx, r.Target); err != nil || barred {
 			return TargetBanned, err
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/jackc/pgx/v5"
 
@@ -28,15 +27,13 @@ type listMembersRow struct {
 	Last   []byte
 }
 
-// sqlListMembers lists owners, then admins, then members, each in order of joining. A long list reads the
-// community's bans once, which saves a lookup for each member who has none.
+// sqlListMembers lists owners, then admins, then members, each in order of joining. It reads the recent bans
+// once, which saves a lookup for each member.
 var sqlListMembers = stmt.Query2[tenant.ID, int, listMembersRow](`
 SELECT pubkey, role, `+position+` AS last FROM ingest.community_members m
-WHERE community_id + 0 = $1
-    AND ($2::bigint > `+strconv.Itoa(briefListed)+`
-            AND m.pubkey NOT IN (SELECT b.pubkey FROM ingest.banned_pubkeys b WHERE b.community_id = $1)
-        OR NOT `+access.HasBan("$1", "m.pubkey")+`)
-ORDER BY `+position+` LIMIT $2`, stmt.Uses("community_members_order"), stmt.ScansCommunity("banned_pubkeys"))
+WHERE community_id + 0 = $1 AND m.pubkey NOT IN (SELECT b.pubkey FROM ingest.banned_pubkeys b
+    WHERE b.community_id + 0 = $1 AND b.kept_since IS NOT NULL AND (b.expires_at > now()) IS NOT FALSE)
+ORDER BY `+position+` LIMIT $2`, stmt.Uses("banned_pubkeys_kept", "community_members_order"))
 
 var sqlListsDue = stmt.Query1[int, tenant.ID](`
 SELECT id FROM ingest.communities WHERE members_due_at <= now() ORDER BY members_due_at LIMIT $1`,

@@ -3,7 +3,6 @@ package membership
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -41,7 +40,7 @@ func Inherit(ctx context.Context, tx *txn.Tx, old, successor nostr.PubKey) error
 	if err != nil {
 		return err
 	}
-	if slices.Index(roleOrder, role) > slices.Index(roleOrder, own) {
+	if IsHigher(role, own) {
 		if err := Put(ctx, tx, successor, role); err != nil {
 			return err
 		}

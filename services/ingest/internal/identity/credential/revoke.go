@@ -125,7 +125,7 @@ func revokeAs(ctx context.Context, tx *txn.Tx, issuer nostr.PubKey, s Selection)
 	if err != nil {
 		return err
 	}
-	theirs, err := tx.StoredRole(ctx, issuer)
+	theirs, err := tx.Rank(ctx, issuer)
 	if err == nil && theirs == access.RoleOwner && own != access.RoleOwner {
 		return fault.New(fault.Restricted, "only an owner can revoke a session with which an owner has attested agents").
 			WithCode(errcode.OwnerRequired)

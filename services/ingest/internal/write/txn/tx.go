@@ -21,6 +21,8 @@ import (
 
 var sqlStoredRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`SELECT ` + access.StoredRole("$1", "$2"))
 
+var sqlRank = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`SELECT ` + access.Rank("$1", "$2"))
+
 var sqlActiveRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`SELECT ` + access.ActiveRole("$1", "$2"))
 
 var sqlIsBarred = stmt.Query2[tenant.ID, nostr.PubKey, bool](`SELECT ` + access.Barred("$1", "$2"))
@@ -35,6 +37,15 @@ type Reader struct {
 	// Actor is the command's author or the RPC's caller. It is zero for background jobs and for
 	// operator calls made without a key.
 	Actor nostr.PubKey
+}
+
+// Rank returns the role that protects a user from moderators. See access.Rank.
+func (r Reader) Rank(ctx context.Context, pubkey nostr.PubKey) (policy.Role, error) {
+	rank, err := sqlRank(r.Community, pubkey).One(ctx, r.Conn)
+	if err != nil {
+		return "", fmt.Errorf("read rank: %w", err)
+	}
+	return rank, nil
 }
 
 // StoredRole returns a user's role in the community, or "" for a non-member. It outlasts a ban, so use
