@@ -57,9 +57,9 @@ test("an owner manages the sample workspace", async ({ owner, newPage }) => {
     await submitDialog(page, "Confirm");
     await expect(otherTab.getByText("No messages yet")).toBeVisible();
     await otherTab.close();
-    await page.getByText("Restricted").click();
+    await page.getByText("Timeouts").click();
     await button(page, "Lift").click();
-    await expect(page.getByText("No bans or timeouts")).toBeVisible();
+    await expect(page.getByText("No timeouts")).toBeVisible();
     await link(page, "random").click();
     await expect(page.getByText("No messages yet")).toBeVisible();
   });
@@ -102,8 +102,7 @@ test("an owner offboards an admin and the admin's second key", async ({ owner, n
   await dialog.getByRole("checkbox", { name: /^Build bot/ }).check();
   await submitDialog(page, "Offboard", { Reason: "Left the company" });
 
-  await openAdmin(page, "Moderation");
-  await page.getByText("Restricted").click();
+  await page.getByRole("radiogroup").getByText("Deactivated").click();
   await expect(page.getByRole("row", { name: "Left the company" })).toHaveCount(2);
   await expect(page.getByRole("row", { name: "Cy" })).toHaveCount(0);
 });

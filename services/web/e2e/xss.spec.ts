@@ -110,7 +110,9 @@ test("payloads in user-controlled fields are inert even without the CSP", async 
     await page.goto(`${owner.origin}/#/${path}`);
     await expectInert(page, selector);
   }
-  await page.getByText("Restricted").click();
+  await page.goto(`${owner.origin}/#/admin/members`);
+  await page.getByRole("radiogroup").getByText("Deactivated").click();
+  await expect(page.getByRole("row", { name: "End on" })).toBeVisible();
   await expectInert(page, "table");
   await openAs(page, operator);
   await link(page, "Communities").click();

@@ -38,10 +38,11 @@ import { Name, Person } from "../ui/people";
 import { ShowMore } from "../ui/ShowMore";
 import { Async, Empty, Status } from "../ui/states";
 import { Approvals } from "./Approvals";
+import { Deactivated } from "./Deactivated";
 import { durations } from "./durations";
 import { ImportedAuthors } from "./ImportedAuthors";
 import { Invites, openInvite } from "./Invites";
-import { openOffboard } from "./offboard";
+import { openOffboard, wayBack } from "./offboard";
 import { openReplaceKey, openTakeOver } from "./transfer";
 
 export function Members() {
@@ -57,12 +58,14 @@ export function Members() {
       <Group>
         <SegmentedControl
           aria-label="View"
-          data={["People", "Open invites", "Imported authors", "Approvals"]}
+          data={["People", "Deactivated", "Open invites", "Imported authors", "Approvals"]}
+          style={{ flexWrap: "wrap" }}
           value={tab}
           onChange={setTab}
         />
       </Group>
       {tab === "People" && <MemberTable />}
+      {tab === "Deactivated" && <Deactivated />}
       {tab === "Open invites" && <Invites />}
       {tab === "Imported authors" && <ImportedAuthors />}
       {tab === "Approvals" && <Approvals />}
@@ -208,7 +211,7 @@ function confirmBan({ name, pubkey }: Profile) {
     title: `Ban ${name}?`,
     body: (
       <>
-        They and their agents will lose access immediately. Lifting the ban returns their role and channels.
+        They and their agents will lose access immediately. {wayBack}
         <TextInput name="reason" label="Reason" data-autofocus />
       </>
     ),

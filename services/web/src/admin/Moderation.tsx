@@ -14,7 +14,6 @@ import { formatDateTime, humanize } from "../ui/format";
 import { Page } from "../ui/layout";
 import { Author, Name, Person } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
-import { openOffboard } from "./offboard";
 import { refreshOpenReports } from "./openReports";
 
 /** A report with the reported message and its latest edit, if the moderator can read them. */
@@ -39,12 +38,12 @@ export function Moderation() {
       <Group>
         <SegmentedControl
           aria-label="View"
-          data={["Open reports", "All reports", "Restricted"]}
+          data={["Open reports", "All reports", "Timeouts"]}
           value={tab}
           onChange={setTab}
         />
       </Group>
-      {tab === "Restricted" ? <Restrictions /> : <Reports status={tab === "Open reports" ? "open" : ""} />}
+      {tab === "Timeouts" ? <Timeouts /> : <Reports status={tab === "Open reports" ? "open" : ""} />}
     </Page>
   );
 }
@@ -154,39 +153,25 @@ function Target({ target, target_kind, message, edit }: Case) {
   );
 }
 
-function Restrictions() {
+function Timeouts() {
   const result = useApi("GET /moderation/restricted", { query: { limit: 500 } });
-  const lift = async ({ banned, pubkey }: Restriction) => {
-    await publish(banned ? Kind.Unban : Kind.Untimeout, [["p", pubkey]]);
+  const lift = async ({ pubkey }: Restriction) => {
+    await publish(Kind.Untimeout, [["p", pubkey]]);
     await result.mutate();
   };
-  if (result.data?.length === 0) return <Empty icon={ShieldCheck} title="No bans or timeouts" />;
+  const rows = result.data?.filter(({ muted_until }) => muted_until) ?? [];
+  if (result.data && rows.length === 0) return <Empty icon={ShieldCheck} title="No timeouts" />;
   return (
     <Async result={result}>
-      {(rows) => (
+      {() => (
         <DataTable
           rows={rows}
           rowKey={({ pubkey }) => pubkey}
           columns={{
             Name: ({ pubkey }) => <Person pubkey={pubkey} />,
-            Status: ({ banned }) => (
-              <Status tone={banned ? "bad" : "warn"}>{banned ? "Banned" : "Timed out"}</Status>
-            ),
-            Ends: (row) => {
-              const end = row.banned ? row.ban_expires_at : row.muted_until;
-              return end ? formatDateTime(end) : "Never";
-            },
-            Reason: (row) => row.ban_reason ?? row.mute_reason,
-            Actions: (row) => (
-              <Group gap="xs" wrap="nowrap">
-                <ActionButton action={() => lift(row)}>Lift</ActionButton>
-                {row.banned && (
-                  <Button size="xs" variant="default" onClick={() => openOffboard(row.pubkey, "this person")}>
-                    Offboard
-                  </Button>
-                )}
-              </Group>
-            ),
+            Ends: ({ muted_until }) => muted_until && formatDateTime(muted_until),
+            Reason: ({ mute_reason }) => mute_reason,
+            Actions: (row) => <ActionButton action={() => lift(row)}>Lift</ActionButton>,
           }}
         />
       )}

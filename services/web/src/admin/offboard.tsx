@@ -12,6 +12,9 @@ import { Async } from "../ui/states";
 /** The relay's limit on the people in one request. */
 const maxPeople = 20;
 
+export const wayBack =
+  "You can reactivate them under Members > Deactivated. After 30 days, they lose their role and channels.";
+
 /** Opens a dialog that shows the consequences of offboarding a person, and then does it. */
 export function openOffboard(pubkey: string, name: string) {
   const id = openDialog(`Offboard ${name}?`, <Offboard pubkey={pubkey} onDone={() => modals.close(id)} />);
@@ -47,7 +50,8 @@ function Offboard({ pubkey, onDone }: { pubkey: string; onDone(): void }) {
         const candidates = [...new Map(all.map((key) => [key.pubkey, key])).values()];
         return (
           <Form submit="Offboard" button={{ color: "red.9" }} onSubmit={(field) => submit(field("reason"))}>
-            <Text>This bans them, and revokes their {revoked.join(", ")}. Their messages stay.</Text>
+            <Text>This deactivates them, and revokes their {revoked.join(", ")}. Their messages stay.</Text>
+            <Text>{wayBack}</Text>
             {orphans.length > 0 && <Orphans orphans={orphans} />}
             {candidates.length > 0 && (
               <Checkbox.Group
@@ -85,9 +89,9 @@ const label = ({ name, pubkey, role }: OffboardedKey) =>
 
 function fate({ type }: Orphan) {
   if (type === "agent") return "is revoked";
-  if (type === "repository") return "stays, and an admin can adopt it";
+  if (type === "repository") return "stays, and an admin can adopt it once they are out of its channel";
   if (type !== "channel") return "stops";
-  return "stays, and its remaining people or the admins manage it";
+  return "stays, and its remaining people can take over after 30 days";
 }
 
 function Orphans({ orphans }: { orphans: Orphan[] }) {

@@ -35,7 +35,7 @@ function ChannelMembers({ id }: { id: string }) {
   const role = useChannelRole(channel);
   const mayAdd = useMayAddPeople(channel);
   const [filter, setFilter] = useState("");
-  const { data, showMore } = useUsers(membersOf(id), filter);
+  const { data, showMore } = useUsers(membersOf(id, { withDeactivated: true }), filter);
   if (!channel) return null;
   const seniority = ({ role = "" }: Listed) => ["admin", "owner"].indexOf(role);
   const people = tellApart(data ?? []);
@@ -89,8 +89,9 @@ async function removeMember(channel: string, pubkey: string) {
 function MemberMenu({ channel, person, isOwner }: { channel: Channel; person: Listed; isOwner: boolean }) {
   const current = person.role;
   if (current === "owner" && !isOwner) return null;
-  // An archived channel allows only demotions.
-  const highest = channel.archived ? ranks.indexOf(current ?? "") : 0;
+  // An archived channel and a deactivated person allow only demotions.
+  const highest =
+    channel.archived || person.shown?.standing === "deactivated" ? ranks.indexOf(current ?? "") : 0;
   const roles = ranks
     .slice(highest)
     .filter((role) => role !== current && role !== "bot" && (isOwner || role !== "owner"));

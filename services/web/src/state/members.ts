@@ -21,13 +21,14 @@ const countChanges: Record<string, number> = {
   members_changed: 0,
 };
 
-/** Lists owners, then admins, then the other members. */
-export const membersOf = (channel: string): Source<User> => ({
-  id: `members of ${channel}`,
+/** Lists owners, then admins, then the other members. Only a manager can get the deactivated ones. */
+export const membersOf = (channel: string, { withDeactivated = false } = {}): Source<User> => ({
+  id: `${withDeactivated ? "all " : ""}members of ${channel}`,
   load: async (query) => {
     const { users, next } = await api("GET /api/channels/{channel}/members", { path: { channel }, query });
-    await loadProfiles(users);
-    return { items: users, next };
+    const items = users.filter(({ deactivated }) => withDeactivated || !deactivated);
+    await loadProfiles(items);
+    return { items, next };
   },
 });
 

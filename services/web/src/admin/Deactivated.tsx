@@ -1,0 +1,114 @@
+import { Button, NativeSelect, Text } from "@mantine/core";
+import { ShieldCheck } from "lucide-react";
+import { Kind } from "../relay/events";
+import { reload, useApi } from "../relay/http";
+import type { Restriction } from "../relay/schema";
+import { publish } from "../relay/socket";
+import { useOwner } from "../state/agents";
+import { useCommunity } from "../state/community";
+import { refreshLists } from "../state/lists";
+import { useMyRole, useProfile } from "../state/people";
+import { openForm, showSuccess } from "../ui/actions";
+import { DataTable } from "../ui/DataTable";
+import { formatDateTime, humanize } from "../ui/format";
+import { Person } from "../ui/people";
+import { Async, Empty } from "../ui/states";
+
+/** The relay's limit on the length of the list. */
+const limit = 500;
+
+/** Lists the people who were banned, offboarded or deactivated by the provider, newest first. */
+export function Deactivated() {
+  const result = useApi("GET /moderation/restricted", { query: { limit } });
+  const rows = result.data?.filter(({ banned }) => banned) ?? [];
+  if (result.data && rows.length === 0) return <Empty icon={ShieldCheck} title="Nobody is deactivated" />;
+  return (
+    <Async result={result}>
+      {({ length }) => (
+        <>
+          <DataTable
+            rows={rows}
+            rowKey={({ pubkey }) => pubkey}
+            columns={{
+              Name: ({ pubkey }) => <Person pubkey={pubkey} />,
+              "Role and channels": fate,
+              Reason: ({ ban_reason }) => ban_reason,
+              Actions: (ban) => <Reactivate ban={ban} />,
+            }}
+          />
+          {length === limit && (
+            <Text c="dimmed">Only the latest are shown. For anyone else, use apiary client unban.</Text>
+          )}
+        </>
+      )}
+    </Async>
+  );
+}
+
+function fate({ removed, removal_at, ban_expires_at }: Restriction) {
+  if (removal_at) return `End on ${formatDateTime(removal_at)}`;
+  const state = removed ? "Ended" : "Kept";
+  return ban_expires_at ? `${state}. Deactivated until ${formatDateTime(ban_expires_at)}` : state;
+}
+
+function Reactivate({ ban }: { ban: Restriction }) {
+  const { name } = useProfile(ban.pubkey);
+  const isOwner = useMyRole() === "owner";
+  if (ban.rank === "owner") return <Text c="dimmed">Ask the operator</Text>;
+  if (ban.rank === "admin" && !isOwner) return <Text c="dimmed">Ask an owner</Text>;
+  const confirm = () =>
+    openForm({
+      title: `Reactivate ${name}?`,
+      body: <Consequences ban={ban} isOwner={isOwner} />,
+      submit: "Reactivate",
+      onSubmit: async (field) => {
+        const target = ["p", ban.pubkey];
+        const role = field("role");
+        await publish(Kind.Unban, [target]);
+        if (role) await publish(Kind.RelayAddMember, [target, ["role", role]]);
+        await reload("GET /moderation/restricted");
+        refreshLists();
+        showSuccess(`${name} was reactivated.`);
+      },
+    });
+  return (
+    <Button size="xs" variant="default" aria-label={`Reactivate ${name}`} onClick={confirm}>
+      Reactivate
+    </Button>
+  );
+}
+
+function Consequences({ ban, isOwner }: { ban: Restriction; isOwner: boolean }) {
+  const isAgent = Boolean(useOwner(ban.pubkey));
+  const isClosed = useCommunity().data?.limitation?.restricted_writes;
+  // An agent and the visitor of an open community have access without a role.
+  const needsRole = !ban.role && !isAgent && (isClosed || Boolean(ban.rank));
+  const roles = isOwner ? ["guest", "member", "admin"] : ["guest", "member"];
+  return (
+    <>
+      {ban.removed || needsRole ? (
+        <Text>
+          They get back their conversations, and any groups from company sign-in with those groups' channels.
+          Someone must add them to other private channels again.
+        </Text>
+      ) : (
+        <Text>
+          They get back {ban.role && `their role (${ban.role}), `}their conversations, groups and channels,
+          including private ones. They can read what was written meanwhile.
+        </Text>
+      )}
+      {needsRole && (
+        <NativeSelect
+          name="role"
+          label="Role"
+          defaultValue={ban.rank === "guest" ? "guest" : "member"}
+          data={roles.map((value) => ({ value, label: humanize(value) }))}
+        />
+      )}
+      <Text size="xs" c="dimmed">
+        Revoked sessions, tokens and agents do not return. If your identity provider deactivated the person,
+        reactivate them there.
+      </Text>
+    </>
+  );
+}
