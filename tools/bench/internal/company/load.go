@@ -108,6 +108,7 @@ UPDATE ingest.communities SET access = 'closed', members_due_at = now()`)
 	}
 	indexed := l.seq
 	l.addProfiles()
+	l.addLeavers()
 	if err := l.flush(ctx); err != nil {
 		return err
 	}
@@ -135,6 +136,7 @@ INSERT INTO ingest.people (community_id, issuer, subject, pubkey, external_id, u
 SELECT community_id, 'https://idp.example', k, pubkey, k, k, gen_random_uuid()
 FROM ingest.community_members, encode(pubkey, 'hex') AS k;
 INSERT INTO ingest.leases SELECT community_id, pubkey, now() + interval '365 days' FROM ingest.community_members;
+INSERT INTO ingest.leases (community_id, pubkey) SELECT community_id, pubkey FROM ingest.banned_pubkeys;
 INSERT INTO ingest.groups (community_id, handle, name, source, scim_id)
 VALUES (@community, 'staff', 'staff', 'scim', gen_random_uuid());
 INSERT INTO ingest.group_members
@@ -350,15 +352,32 @@ func (l *loader) addReaction(target *nostr.Event, channel int) {
 
 func (l *loader) addProfiles() {
 	for u, key := range l.keys {
-		ev := &nostr.Event{
-			PubKey: key, Kind: nostr.KindMetadata, CreatedAt: l.joined(u).Unix(), Tags: nostr.Tags{},
-			Content: fmt.Sprintf(`{"name":%q,"about":"Works here"}`, nameOf(u)),
-		}
-		l.store(ev, nil, false)
-		l.add("ingest.addresses kind pubkey d created_at id", 0, ev.PubKey[:], []byte{}, ev.CreatedAt, ev.ID[:])
-		skeleton := sha256.Sum256([]byte(nameOf(u))) // not ingest's value, but as distinct
-		l.add("ingest.names pubkey from_provider name skeleton since", ev.PubKey[:], false, nameOf(u), skeleton[:],
-			l.joined(u))
+		l.addProfile(key, nameOf(u), l.joined(u))
+	}
+}
+
+func (l *loader) addProfile(key nostr.PubKey, name string, joined time.Time) {
+	ev := &nostr.Event{
+		PubKey: key, Kind: nostr.KindMetadata, CreatedAt: joined.Unix(), Tags: nostr.Tags{},
+		Content: fmt.Sprintf(`{"name":%q,"about":"Works here"}`, name),
+	}
+	l.store(ev, nil, false)
+	l.add("ingest.addresses kind pubkey d created_at id", 0, ev.PubKey[:], []byte{}, ev.CreatedAt, ev.ID[:])
+	skeleton := sha256.Sum256([]byte(name)) // not ingest's value, but as distinct
+	l.add("ingest.names pubkey from_provider name skeleton since", ev.PubKey[:], false, name, skeleton[:], joined)
+}
+
+// addLeavers gives each user a predecessor who was deactivated a year ago, so the oldest half of all who ever joined
+// have left. Their bans have already removed their memberships.
+func (l *loader) addLeavers() {
+	for u := range l.users {
+		key := nostr.PubKey(sha256.Sum256([]byte("leaver " + strconv.Itoa(u))))
+		id := key.String()
+		left := l.joined(u).AddDate(-1, 0, 0)
+		l.addProfile(key, nameOf(u)+" Senior", left.AddDate(-1, 0, 0))
+		l.add("ingest.people issuer subject pubkey external_id active", "https://idp.example", id, key[:], id, false)
+		l.add("ingest.banned_pubkeys pubkey decided_by decided_at kept_since former_rank",
+			key[:], l.keys[owner][:], left, nil, "member")
 	}
 }
 
