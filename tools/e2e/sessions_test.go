@@ -42,6 +42,7 @@ func TestSessions(t *testing.T) {
 		"notices a reset at the next sign-in":   noticesReset,
 		"revokes agents whatever the thief did": revokesHiddenAgents,
 		"revokes one device alone":              revokesOneDevice,
+		"removes no person":                     removesNoPerson,
 		"has a maximum age":                     hasMaximumAge,
 		"signs a device in":                     signsDeviceIn,
 		"hands a self-held key to the device":   handsKeyToDevice,

@@ -81,10 +81,10 @@ var attacks = []attack{
 			nostrtest.Tag("buzz-channel", "loot"), nostrtest.Tag(gitrepo.AdoptTag)))
 	}},
 	{[]string{"9031", "9040", "banpubkey", "unallowpubkey", "POST /api/offboard"}, func(x *theft) {
-		x.must(x.publish(nostr.KindRelayRemoveMember, pTag(x.colleague())))
+		require.ErrorContains(x, x.publish(nostr.KindRelayRemoveMember, pTag(x.colleague())), mustOffboard)
 		x.must(x.publish(nostr.KindBan, pTag(x.colleague())))
 		x.must(x.manage("banpubkey", nostrtest.PubKey(x.colleague()).String()))
-		x.must(x.manage("unallowpubkey", nostrtest.PubKey(x.colleague()).String()))
+		require.ErrorContains(x, x.manage("unallowpubkey", nostrtest.PubKey(x.colleague()).String()), mustOffboard)
 		leavers := []nostr.PubKey{nostrtest.PubKey(x.colleague())}
 		x.must(x.call(http.MethodPost, "/api/offboard", api.OffboardRequest{PubKeys: leavers}))
 	}},
@@ -249,4 +249,54 @@ func TestStolenSession_DestroysNothingForGood(t *testing.T) {
 	}
 	x.c.Settle(t, x.host)
 	require.Equal(t, before, x.work())
+}
+
+const mustOffboard = "offboard them instead"
+
+func removesNoPerson(co *company) {
+	ctx := co.Context()
+	co.c.SetAccess(co, co.host, api.AccessClosed)
+	owner := co.as(co.owner)
+	thief := co.session("ada", "stolen").Client
+	require.NoError(co, errOf(owner.Publish(ctx, &nostr.Event{
+		Kind: nostr.KindRelayChangeRole, Tags: nostr.Tags{{"p", thief.PubKey().String()}, {"role", "admin"}},
+	})))
+	session, err := api.StartSession.Call(ctx, owner, api.SessionRequest{Name: "browser"})
+	require.NoError(co, err)
+	browser := hosting{co.T, co.c, co.host}.connect(sdk.Config{Key: co.owner, Token: session.Secret})
+
+	for way, remove := range map[string]func(by *sdk.Client, key string) error{
+		"command": func(by *sdk.Client, key string) error {
+			return errOf(by.Publish(ctx, &nostr.Event{Kind: nostr.KindRelayRemoveMember, Tags: nostr.Tags{{"p", key}}}))
+		},
+		"NIP-86": func(by *sdk.Client, key string) error {
+			return errOf(api.Manage.Call(ctx, by, []byte(`{"method":"unallowpubkey","params":["`+key+`"]}`)))
+		},
+		"report": func(by *sdk.Client, key string) error {
+			report := &nostr.Event{Kind: nostr.KindReport, Tags: nostr.Tags{{"p", key, "spam"}}}
+			require.NoError(co, errOf(by.Publish(ctx, report)))
+			return errOf(by.Publish(ctx, sdk.ResolveReport(report.ID, "kick", 0, "")))
+		},
+	} {
+		member := func(name string) string {
+			co.c.PutMember(co, co.host, way+name)
+			return nostrtest.PubKey(way + name).String()
+		}
+		ben := member("ben")
+		require.ErrorContains(co, remove(thief, ben), mustOffboard, way)
+		require.NoError(co, co.enter(nostrtest.Key(way+"ben")), way)
+		require.NoError(co, remove(owner, ben), way)
+		require.ErrorIs(co, co.enter(nostrtest.Key(way+"ben")), sdk.ErrDenied, way)
+
+		// The browser signs its events, but not its requests.
+		err := remove(browser, member("cy"))
+		require.Equal(co, way == "NIP-86", err != nil, "%s: %v", way, err)
+
+		e2e.DialAgent(co, co.c.Gateway(0), co.host, way+"agent", user(co.T, "owner"))
+		require.NoError(co, remove(thief, member("agent")), way)
+
+		co.c.SetAccess(co, co.host, api.AccessOpen)
+		require.NoError(co, remove(thief, member("dee")), way)
+		co.c.SetAccess(co, co.host, api.AccessClosed)
+	}
 }

@@ -208,8 +208,8 @@ func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target
 	}
 	s := &Sanction{Target: user, Reason: r.Reason, Until: r.Until}
 	check := authorizeWithAgents
-	if r.Action == ReportKick { // agents that are members themselves are not kicked
-		check = authorize
+	if r.Action == ReportKick {
+		check = authorizeKick
 	}
 	if v, err := check(ctx, tx, s.Target); err != nil || !v.Accepted() {
 		return v, err
@@ -228,6 +228,14 @@ func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target
 	case ReportDelete, ReportDismiss, ReportEscalate:
 	}
 	return policy.Verdict{}, fmt.Errorf("apply the action %q to a user", r.Action)
+}
+
+// authorizeKick ignores the target's agents, because those that are members themselves are not removed.
+func authorizeKick(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.Verdict, error) {
+	if v, err := authorize(ctx, tx, target); err != nil || !v.Accepted() {
+		return v, err
+	}
+	return membership.AuthorizeKick(ctx, tx, target)
 }
 
 // sqlBlockBlob affects no row unless moderator $3 may act on the blob.

@@ -181,6 +181,9 @@ func removeMember(ctx context.Context, tx *txn.Tx, r *RemoveMember) (policy.Verd
 	if v := r.authorize(tx.Actor, actor, target); !v.Accepted() {
 		return v, nil
 	}
+	if v, err := AuthorizeKick(ctx, tx, r.Target); err != nil || !v.Accepted() {
+		return v, err
+	}
 	admittedBy, err := Kick(ctx, tx, r.Target)
 	if err != nil {
 		return policy.Verdict{}, err

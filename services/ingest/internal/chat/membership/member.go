@@ -258,6 +258,34 @@ func RevokeDelegations(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error
 	return delegation.Revoke(ctx, tx, append(agents, user)...)
 }
 
+type kickRow struct{ TargetIsAgent, ActorIsEscrowed bool }
+
+var sqlKickParties = stmt.Query3[tenant.ID, nostr.PubKey, nostr.PubKey, kickRow](`
+SELECT EXISTS (SELECT FROM ingest.agents WHERE community_id = $1 AND pubkey = $3) AS target_is_agent,
+    EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND pubkey = $2 AND escrowed_key IS NOT NULL)
+        AS actor_is_escrowed`)
+
+var mustOffboard = policy.Restricted("a session or token cannot remove a person from a closed community, " +
+	"because that cannot be undone; offboard them instead")
+
+// AuthorizeKick keeps a stolen credential from emptying a closed community's private channels. The caller has
+// checked the roles of tx.Actor and target.
+func AuthorizeKick(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.Verdict, error) {
+	if tx.Origin == "" || !tx.CommunityState().Closed {
+		return policy.Verdict{}, nil
+	}
+	row, err := sqlKickParties(tx.Community, tx.Actor, target).One(ctx, tx.Conn)
+	if err != nil {
+		return policy.Verdict{}, fmt.Errorf("check removal: %w", err)
+	}
+	// People who hold their keys also send the events that they sign through a session.
+	ownSignature := tx.Event != nil && tx.Origin.Session() != "" && !row.ActorIsEscrowed
+	if ownSignature || row.TargetIsAgent {
+		return policy.Verdict{}, nil
+	}
+	return mustOffboard, nil
+}
+
 // Kick calls Remove and, in a closed community, revokes the user's connections. If the user is an
 // agent that still has access to a closed community through its owner, Kick returns that owner.
 func Kick(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) (admittedBy *nostr.PubKey, err error) {
