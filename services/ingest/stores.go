@@ -74,7 +74,12 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.accounts.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
 		return names.FollowProvider(ctx, tx, p.PubKey, p.Name)
 	})
-	s.accounts.OnActivation(offboarding.FollowAccount)
+	s.accounts.OnActivation(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
+		if err := offboarding.FollowAccount(ctx, tx, p); err != nil {
+			return err
+		}
+		return s.groups.FollowProvider(ctx, tx, p.PubKey)
+	})
 	s.names = &names.Server{DB: s.store}
 	s.huddles = &huddle.Server{DB: s.store}
 	s.keyTransfers = keytransfer.New(s.store, s.accounts, commands)

@@ -40,6 +40,7 @@ func TestSCIM(t *testing.T) {
 		"Entra's deactivation ends everything": testSCIMDeactivation,
 		"a deleted user cannot sign in":        testSCIMDeletion,
 		"a corrected externalId finds someone": testSCIMMatching,
+		"a new hire can get a leaver's ID":     testSCIMReusedID,
 		"filters find users and groups":        testSCIMFilters,
 		"groups reach their channels":          testSCIMGroups,
 		"claims fill a group":                  testClaimGroups,
@@ -248,6 +249,45 @@ func testSCIMDeletion(f *scimFixture) {
 	require.ErrorContains(f, f.signIn("ben"), "deactivated")
 	require.NotEqual(f, signedIn, f.provisionUser("ann"))
 	require.NoError(f, f.signIn("ann"))
+}
+
+func testSCIMReusedID(f *scimFixture) {
+	f.co.configure(func(p *api.Provider) { p.ExternalIDClaim = "email" })
+	const address = "sam@corp.example"
+	signIn := func(subject, email string) error { return errOf(f.co.join(subject, verified(email))) }
+	id := f.provisionUser(address)
+	recreate := func() {
+		f.scim(http.StatusNoContent, http.MethodDelete, "/Users/"+id, "")
+		id = f.provisionUser(address)
+	}
+	require.NoError(f, signIn("ann", address))
+	recreate()
+	require.NoError(f, signIn("ann", address))
+	require.NoError(f, signIn("namesake", address))
+	require.NoError(f, f.co.enter(f.co.key("ann")), "her sign-in has confirmed that she is the user")
+
+	recreate()
+	f.provision("Group", `"displayName":"Brand","members":[{"value":"`+id+`"}]`)
+	f.link("brand")
+	require.ErrorContains(f, signIn("ann", "former@corp.example"), "deactivated")
+	require.NoError(f, signIn("ben", address))
+	require.ErrorContains(f, f.co.enter(f.co.key("ann")), "banned")
+	require.ErrorContains(f, signIn("ann", address), "deactivated")
+	f.requireMembers("lead", "ben")
+
+	// The leaver returns with her key, and without the new hire's groups.
+	f.provisionUser("ann@corp.example")
+	require.NoError(f, signIn("ann", "ann@corp.example"))
+	f.requireMembers("lead", "ben")
+	f.patch(http.StatusOK, "/Users/"+id, `{"op":"replace","value":{"active":false}}`)
+	require.ErrorContains(f, f.co.enter(f.co.key("ben")), "banned")
+	require.NoError(f, f.co.enter(f.co.key("ann")))
+
+	// A provider that never deletes users reactivates the one that has the new hire's name.
+	f.patch(http.StatusOK, "/Users/"+id, `{"op":"replace","value":{"active":true,"externalId":"cy@corp.example"}}`)
+	require.NoError(f, signIn("cy", "cy@corp.example"))
+	require.ErrorContains(f, f.co.enter(f.co.key("ben")), "banned")
+	f.requireMembers("lead", "cy")
 }
 
 func testSCIMMatching(f *scimFixture) {

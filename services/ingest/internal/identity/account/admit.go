@@ -71,7 +71,7 @@ type startSessionArgs struct {
 // sqlStartSession keeps the earlier refresh token if there is no new one.
 var sqlStartSession = stmt.Exec[startSessionArgs](`
 UPDATE ingest.people SET session = session + 1, signed_in_at = now(), name = coalesce(nullif(@name, ''), name),
-    sid = nullif(@session_id, ''), refresh_token = coalesce(@token, refresh_token),
+    sid = nullif(@session_id, ''), refresh_token = coalesce(@token, refresh_token), recreated = false,
     renew_at = CASE WHEN @token::bytea IS NULL THEN renew_at ELSE now() + @renewal_interval::interval END
 WHERE community_id = @community AND id = @id`)
 
@@ -194,6 +194,9 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 		return a, refusal
 	}
 	if err := l.Nonce.use(ctx, tx); err != nil {
+		return a, err
+	}
+	if err := s.unmatchLeavers(ctx, tx, provider.Issuer, l.Claims); err != nil {
 		return a, err
 	}
 	p, err := s.findOrCreate(ctx, tx, provider.Issuer, l.Claims)

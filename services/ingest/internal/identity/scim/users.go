@@ -125,9 +125,13 @@ type saveUserArgs struct {
 	Attributes []byte
 }
 
+// sqlSaveUser notes when a deactivated or erased person gets a new user or external ID, which may be those of a
+// new hire. The next sign-in decides that.
 var sqlSaveUser = stmt.Exec[saveUserArgs](`
 UPDATE ingest.people
 SET scim_id = @scim_id, user_name = @name, external_id = nullif(@external_id, ''), scim_attributes = @attributes,
+    recreated = recreated OR subject IS NOT NULL AND (NOT active OR scim_id IS NULL AND signed_in_at IS NULL)
+        AND (scim_id IS DISTINCT FROM @scim_id OR external_id IS DISTINCT FROM nullif(@external_id, '')),
     updated_at = now()
 WHERE community_id = @community AND id = @person`)
 
