@@ -221,6 +221,21 @@ VALUES ($1, $2, 'dismissed', 'dismiss', $3)`,
 	require.Equal(t, dismissed.ID, reports[0].ID)
 }
 
+func TestReports_OutlastTheirAuthorOnlyInAClosedCommunity(t *testing.T) {
+	s, db := newService(t, testConfig())
+	serve(t, s)
+	for access, want := range map[string]int{"closed": 1, "open": 0} {
+		community := db.Community(t, access)
+		db.Promote(t, community, "owner", nostrtest.PubKey("alice"))
+		db.Insert(t, community, nostrtest.Event(t, "leaver",
+			nostrtest.Kind(nostr.KindReport), nostrtest.Tag("e", nostr.ID{1}.String(), "other")))
+		db.Ban(t, community, nostrtest.PubKey("leaver"))
+		reports, err := api.ListReports.Call(t.Context(), as(s, community, nostrtest.PubKey("alice")), reportQuery(9, "open"))
+		require.NoError(t, err)
+		require.Len(t, reports, want, access)
+	}
+}
+
 // reportTarget returns the ID of the reported event.
 func reportTarget(t *testing.T, report *nostr.Event) []byte {
 	t.Helper()

@@ -97,8 +97,9 @@ type reportsArgs struct {
 }
 
 // sqlReports selects recent reports, newest first. A member and their agents share one quota. Reports
-// from banned users are included only if they were reviewed, so that the outcome stays visible. The JSON
-// is fetched only for the selected rows.
+// from banned users are included if they were reviewed, so that the outcome stays visible. A closed community
+// keeps them all, because its banned users are leavers and not throwaway keys. The JSON is fetched only for the
+// selected rows.
 //
 // The condition on ord is always true, and satisfies the predicate of events_kind. Postgres 17 and newer
 // would drop IS NOT NULL as redundant, and then read the community's whole log.
@@ -121,6 +122,7 @@ WITH newest AS MATERIALIZED (
     SELECT n.created_at, n.id, n.size, row_number() OVER own AS nth, sum(n.size) OVER own AS bytes
     FROM newest n JOIN reporter r ON r.pubkey = n.pubkey
     WHERE NOT r.locked_out
+        OR (SELECT c.access = 'closed' FROM ingest.communities c WHERE c.id = @community)
         OR EXISTS (SELECT FROM ingest.report_decisions_by_report_id(@community, n.id))
     WINDOW own AS (PARTITION BY r.member ORDER BY n.created_at DESC, n.id ROWS UNBOUNDED PRECEDING)
 ), chosen AS MATERIALIZED (
