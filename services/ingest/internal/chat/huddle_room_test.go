@@ -150,6 +150,26 @@ func TestHuddle_ValidatesLifecycle(t *testing.T) {
 	require.Contains(t, f.announce("eve", started, "hall", f.backing("eve", "private", "3600")), "the community has")
 }
 
+func TestHuddle_RefusesAChannelInUse(t *testing.T) {
+	f := newHuddles(t)
+	for name, use := range map[string]func(h string){
+		"co-owner": func(h string) { f.put("owner", h, "bob", "owner") },
+		"member":   func(h string) { f.put("owner", h, "bob", "member") },
+		"message":  func(h string) { f.MustAccept(f.Chat("owner", h, "plans")) },
+		"repository": func(h string) {
+			f.MustSend("owner", nostr.KindGitRepository, "", nostrtest.Tag("d", "site"), nostrtest.Tag("buzz-channel", h))
+		},
+	} {
+		h := f.backing("owner", "private", "3600")
+		use(h)
+		require.Contains(t, f.announce("owner", nostr.KindHuddleStarted, "hall", h), "is in use", name)
+	}
+	prepared := f.backing("owner", "private", "3600")
+	f.put("owner", prepared, "scribe", "bot")
+	f.MustSend("owner", nostr.KindHuddleGuidelines, prepared)
+	require.Empty(t, f.announce("owner", nostr.KindHuddleStarted, "hall", prepared))
+}
+
 // Clients that match a field's name exactly would end another huddle than those that ignore case.
 func TestHuddle_RejectsAmbiguousContent(t *testing.T) {
 	content := fmt.Sprintf(`{"ephemeral_channel_id":%q,"EPHEMERAL_CHANNEL_ID":%q}`, uuid.NewString(), uuid.NewString())

@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -109,4 +110,20 @@ func TestGuestInvite_DoesNotLetAnExpelledGuestReturnWithANewKey(t *testing.T) {
 	f.Exec(`UPDATE ingest.community_members SET role = 'member' WHERE community_id = $1 AND role = 'guest'`)
 	f.MustSend("owner", nostr.KindBan, "", storetest.P("gus"))
 	require.Zero(t, f.claim("gus once more", code))
+}
+
+func TestInvites_EndWhenAChannelBecomesPrivate(t *testing.T) {
+	f := newGuestInvites(t, "deal", "support")
+	code := nostrtest.Tag("code", "open sesame")
+	f.MustSend("bob", nostr.KindEditMetadata, "deal", nostrtest.Tag("visibility", "open"))
+	invite, err := f.mint("deal", "support")
+	require.NoError(t, err)
+	for _, h := range []string{"support", "deal"} {
+		f.MustSend("bob", nostr.KindCreateInvite, h, code)
+		f.MustSend("bob", nostr.KindEditMetadata, h, nostrtest.Tag("private"))
+	}
+	require.Equal(t, 1, f.claim("gus", invite))
+	require.Contains(t, f.ChannelMembers("support"), nostrtest.PubKey("gus").String())
+	require.Equal(t, channel.JoinDenied, f.Send("carol", nostr.KindJoinRequest, "deal", code))
+	f.MustSend("carol", nostr.KindJoinRequest, "support", code)
 }

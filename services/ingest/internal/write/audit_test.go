@@ -249,3 +249,13 @@ func TestAudit_RecordsIndirectChannelChanges(t *testing.T) {
 		"channel.updated channel:open #open archived=true cause=idle",
 	}, strings.Split(summarize(f.next()), "; "))
 }
+
+func TestAudit_NamesADeletedChannelOnlyIfItWasOpen(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	for visibility, want := range map[string]string{"public": "Plans", "private": ""} {
+		f.MustSend("owner", nostr.KindCreateChannel, visibility, nostrtest.Tag("name", "Plans"), nostrtest.Tag(visibility))
+		f.MustSend("owner", nostr.KindDeleteChannel, visibility)
+		records := f.AuditRecords()
+		require.Equal(t, want, records[len(records)-1].GetDetails()["name"])
+	}
+}

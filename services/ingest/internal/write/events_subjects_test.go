@@ -161,3 +161,48 @@ func TestSubjects_MustBeImportedToo(t *testing.T) {
 		f.MustAccept(ve)
 	}
 }
+
+func TestSubjects_MustBeFoundInAClosedCommunity(t *testing.T) {
+	f := newSubjectFixture(t)
+	deleted := f.Chat("owner", "secret", "oops")
+	f.MustAccept(deleted)
+	f.MustSend("owner", nostr.KindDeletion, "secret", storetest.E(deleted))
+	f.PutMember(f.Community, "bob", access.RoleMember)
+	f.Exec(`UPDATE ingest.communities SET access = 'closed' WHERE id = $1`)
+	quote := func(ve *policy.ValidatedEvent) nostrtest.Option { return nostrtest.Tag("q", storetest.HexID(ve)) }
+	for name, ve := range map[string]*policy.ValidatedEvent{
+		"quote":              f.event("owner", nostr.KindText, quote(deleted)),
+		"unmarked reply":     f.event("owner", nostr.KindText, storetest.E(deleted)),
+		"highlight":          f.event("owner", 9802, aTag("owner", "30023", "gone")),
+		"in an open channel": f.comment("owner", storetest.E(f.message), quote(deleted)),
+		"hidden":             f.event("bob", nostr.KindText, quote(f.thread)),
+	} {
+		require.Contains(t, f.Submit(ve).Message, "was not found", name)
+	}
+	f.MustAccept(f.event("bob", nostr.KindText, quote(f.note)), f.comment("owner", storetest.E(f.thread), quote(deleted)))
+}
+
+func TestGlobalKinds_CannotNameAPrivateChannel(t *testing.T) {
+	f := newSubjectFixture(t)
+	const refusal = "must name an open channel"
+	for _, k := range []nostr.Kind{
+		nostr.KindGitPatch, nostr.KindGitIssue, nostr.KindGitPullRequest, nostr.KindGitStatusClosed, nostr.KindUserStatus,
+	} {
+		for range 2 { // the second attempt finds the permission in the cache
+			require.Contains(t, f.Send("owner", k, "secret").Message, refusal, k)
+		}
+		f.MustSend("owner", k, "general")
+		require.Equal(t, f.Send("eve", k, "missing"), f.Send("bob", k, "secret"), k)
+	}
+	require.Contains(t, f.Send("bob", nostr.KindGitIssue, "secret").Message, refusal)
+	f.MustSend("owner", nostr.KindReport, "secret", storetest.E(f.thread)) // only moderators read it
+
+	imported := f.event("bob", nostr.KindGitPatch, nostrtest.Channel("secret"))
+	imported.Import = &policy.Import{}
+	require.Contains(t, f.Submit(imported).Message, refusal)
+	imported.Import.PublicSource = true
+	f.MustAccept(imported)
+
+	f.MustSend("owner", nostr.KindEditMetadata, "general", nostrtest.Tag("private"))
+	require.Contains(t, f.Send("owner", nostr.KindGitIssue, "general").Message, refusal)
+}

@@ -12,11 +12,33 @@ import (
 )
 
 // sqlHasContent reports whether a channel has anything other than commands, system messages, state
-// events and huddle guidelines. The chats of its own huddles count, because they would be erased with it.
+// events and huddle guidelines. Its repositories and the chats of its own huddles count,
+// because they would be erased with it.
 var sqlHasContent = stmt.Query2[tenant.ID, int64, bool](`
 SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND channel_id = $2
     AND kind NOT IN (40099, 48106) AND kind NOT BETWEEN 9000 AND 9022 AND kind NOT BETWEEN 39000 AND 39009)
-    OR `+hasChats, stmt.Uses("events_channel", "huddle_chats_order"), stmt.ScansCommunity("huddles"))
+    OR EXISTS (SELECT FROM media.repositories WHERE channel_id = $2 AND community_id = $1)
+    OR `+hasChats,
+	stmt.Uses("events_channel", "repositories_channel", "huddle_chats_order"), stmt.ScansCommunity("huddles"))
+
+// sqlIsShared ignores bots, which an app may add before it starts a huddle.
+var sqlIsShared = stmt.Query3[tenant.ID, int64, nostr.PubKey, bool](`
+SELECT EXISTS (SELECT FROM ingest.channel_members
+    WHERE community_id = $1 AND channel_id = $2 AND pubkey IS DISTINCT FROM $3 AND role IS DISTINCT FROM 'bot')`,
+	stmt.Uses("channel_members_pkey"))
+
+// InUse reports whether ch has content, or people other than tx.Actor. Such a channel must not back a huddle,
+// because it would then lose members and be deleted together with the huddle's parent.
+func InUse(ctx context.Context, tx *txn.Tx, ch *Channel) (bool, error) {
+	used, err := sqlIsShared(tx.Community, ch.ID, tx.Actor).One(ctx, tx.Conn)
+	if err == nil && !used {
+		used, err = sqlHasContent(tx.Community, ch.ID).One(ctx, tx.Conn)
+	}
+	if err != nil {
+		return false, fmt.Errorf("check whether the channel is in use: %w", err)
+	}
+	return used, nil
+}
 
 // Enter makes tx.Actor a member of h, the backing channel of a huddle. The caller has authorized it.
 func Enter(ctx context.Context, tx *txn.Tx, h string) error {

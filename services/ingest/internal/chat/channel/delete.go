@@ -49,7 +49,10 @@ VALUES ($1, $2, CASE WHEN $3 THEN 'epoch' ELSE now() END)`)
 
 // Delete is the payload of kind 9008. The channel becomes unreadable immediately, and keeps its ID until
 // package trash restores or erases it.
-type Delete struct{}
+type Delete struct {
+	// openName is the name of the deleted channel if it was open. Admins can no longer look it up.
+	openName string
+}
 
 var deleteHandler = command.Handler[*Delete]{
 	Kind:    nostr.KindDeleteChannel,
@@ -57,7 +60,7 @@ var deleteHandler = command.Handler[*Delete]{
 	Parse:   func(*policy.ValidatedEvent) (*Delete, policy.Verdict) { return &Delete{}, policy.Verdict{} },
 	Execute: deleteChannel,
 	Action:  audit.ChannelDeleted,
-	Object:  func(tx *txn.Tx, _ *Delete) audit.Object { return audit.Channel(tx.Channel) },
+	Object:  func(tx *txn.Tx, d *Delete) audit.Object { return audit.Channel(tx.Channel).With("name", d.openName) },
 }
 
 // Authorize checks that the actor, or one of the actor's agents, owns the channel.
@@ -78,6 +81,10 @@ func deleteChannel(ctx context.Context, tx *txn.Tx, d *Delete) (policy.Verdict, 
 	}
 	if v := d.Authorize(ch); !v.Accepted() {
 		return v, nil
+	}
+	d.openName = ch.Name
+	if ch.Private {
+		d.openName = ""
 	}
 	return policy.Verdict{}, destroy(ctx, tx, ch)
 }

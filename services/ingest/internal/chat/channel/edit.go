@@ -363,6 +363,9 @@ func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, e
 		return policy.Verdict{}, err
 	}
 	if ch.Private && !before.Private {
+		if err := tx.Run(ctx, "end invites", sqlEndInvites(tx.Community, ch.ID)); err != nil {
+			return policy.Verdict{}, err
+		}
 		if err := removeBanned(ctx, tx, ch); err != nil {
 			return policy.Verdict{}, err
 		}

@@ -183,6 +183,11 @@ func (s *Source) Update(ctx context.Context, tx *txn.Tx) error {
 	if err != nil {
 		return err
 	}
+	if s.spec.Private && !ch.Private {
+		if err := tx.Run(ctx, "end invites", sqlEndInvites(tx.Community, ch.ID)); err != nil {
+			return err
+		}
+	}
 	ch.Name = s.spec.Name
 	ch.About = s.spec.About
 	ch.Topic = s.spec.Topic

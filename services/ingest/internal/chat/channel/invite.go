@@ -52,6 +52,11 @@ var sqlEndCodes = stmt.Exec2[tenant.ID, nostr.PubKey](`
 DELETE FROM ingest.channel_invites i WHERE i.community_id = $1 AND public.whole_community(i.community_id)
     AND `+access.InChannel("$1", "i.channel_id", "$2"), stmt.ScansCommunity("channel_invites"))
 
+// sqlEndInvites is for a channel that becomes private. Nobody had a reason to keep its codes secret until then.
+var sqlEndInvites = stmt.Exec2[tenant.ID, int64](`
+WITH codes AS (DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2)`+
+	withdrawFromInvites("$1", "SELECT $2::bigint"), stmt.Uses("channel_invites_pkey"), stmt.ScansCommunity("invites"))
+
 var sqlPruneInvites = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.channel_invites WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.channel_invites

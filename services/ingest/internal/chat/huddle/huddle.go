@@ -194,6 +194,9 @@ func start(ctx context.Context, tx *txn.Tx, h string) (policy.Verdict, error) {
 		return policy.Restricted(
 			fmt.Sprintf("you and your agents have reached the limit of %d huddles at a time", MaxRoomsPerUser)), nil
 	}
+	if used, err := channel.InUse(ctx, tx, backing); err != nil || used {
+		return policy.Invalid("the backing channel is in use; create a new one for each huddle"), err
+	}
 	return policy.Verdict{}, tx.Run(ctx, "start huddle", sqlStart(startArgs{
 		Community: tx.Community, Backing: backing.ID, H: h, Parent: parent.ID, Actor: tx.Actor,
 		StartGrace: startGrace.Seconds(),

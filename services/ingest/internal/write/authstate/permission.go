@@ -1,6 +1,7 @@
 package authstate
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -75,9 +76,10 @@ func permissionKeys(ve *policy.ValidatedEvent) []permissionKey {
 	if ve.AgentLink != nil {
 		users = append(slices.Clip(users), ve.AgentLink.Agent)
 	}
+	channel := policy.ChannelKey{Community: ve.Community, H: cmp.Or(ve.Channel, ve.NamedChannel)}
 	keys := make([]permissionKey, len(users))
 	for i, user := range users {
-		keys[i] = permissionKey{policy.ChannelMemberKey{ChannelKey: ve.ChannelKey(), PubKey: user}, ve.Event.Kind}
+		keys[i] = permissionKey{policy.ChannelMemberKey{ChannelKey: channel, PubKey: user}, ve.Event.Kind}
 	}
 	return keys
 }

@@ -144,10 +144,13 @@ func (ve *ValidatedEvent) checkExpiry(now time.Time) Verdict {
 
 func (ve *ValidatedEvent) checkChannel() Verdict {
 	h, ok := ve.Event.Channel()
-	scope := kind.Of(ve.Event.Kind).Scope
-	switch scope {
+	rules := kind.Of(ve.Event.Kind)
+	switch rules.Scope {
 	case kind.Global:
-		return Verdict{} // global kinds ignore the h tag
+		if rules.Readers == kind.Public && rules.Sender == kind.AnyWriter && nostr.ValidChannelID(h) {
+			ve.NamedChannel = h
+		}
+		return Verdict{}
 	case kind.Optional, kind.Channel, kind.Target, kind.State:
 	default:
 		return UnknownKind
@@ -158,7 +161,7 @@ func (ve *ValidatedEvent) checkChannel() Verdict {
 		return Verdict{}
 	case ve.Event.Kind == nostr.KindCreateChannel && !nostr.ValidChannelID(h):
 		return Invalid("missing or invalid h tag")
-	case !ok && scope == kind.Channel:
+	case !ok && rules.Scope == kind.Channel:
 		return Invalid("channel-scoped events must include an h tag")
 	case ok && !nostr.ValidChannelID(h):
 		return Invalid("h tag is not a channel id")

@@ -37,6 +37,8 @@ var (
 
 	severalChannels = Invalid("the event refers to events in several channels; add an h tag")
 
+	notOpenChannel = Invalid("the whole community reads this kind, so its h tag must name an open channel")
+
 	// encodedEvent matches the NIP-19 forms of a reference, which tags must not use.
 	encodedEvent = regexp.MustCompile(`^(nostr:)?(note|nevent|naddr)1`)
 )
@@ -113,6 +115,25 @@ func (ve *ValidatedEvent) requires(s Subject, st *State) bool {
 		return false
 	case ve.Import != nil && !ve.Import.Complete: // an export does not say which channel an event has inherited
 		return !ve.Import.PublicSource
+	case ve.Import == nil && st.Communities[ve.Community].Closed:
+		return true
 	}
 	return kind.IsAnswer(ve.Event.Kind) && !s.quoted
+}
+
+// authorizeNamedChannel rejects an event, such as a patch, whose author may expect its h tag to keep it private.
+func (ve *ValidatedEvent) authorizeNamedChannel(st *State) Verdict {
+	channel, exists := st.Channels[ChannelKey{ve.Community, ve.NamedChannel}]
+	var private bool
+	switch {
+	case ve.Import != nil && (ve.Import.Complete || ve.Import.PublicSource): // it was public at the source
+	case exists && ve.authorReads(ve.NamedChannel, st):
+		private = channel.Private
+	default: // a list, or any event in a public community, may name a channel on another relay
+		private = kind.Of(ve.Event.Kind).Class == kind.Regular && !st.Communities[ve.Community].Public
+	}
+	if private {
+		return notOpenChannel
+	}
+	return Verdict{}
 }

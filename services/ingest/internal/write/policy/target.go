@@ -116,6 +116,8 @@ func authorizeTargets(ve *ValidatedEvent, st *State) Verdict {
 		return v
 	case ve.Reference != nil:
 		return ve.authorizeReference(st)
+	case ve.NamedChannel != "":
+		return ve.authorizeNamedChannel(st)
 	}
 	_, v := ve.subjectChannel(st)
 	return v

@@ -66,6 +66,8 @@ type ValidatedEvent struct {
 	Event *nostr.Event
 	// Channel is a well-formed channel ID, or "" for the global topic.
 	Channel string
+	// NamedChannel is the channel in the h tag of an event that the whole community reads despite that tag.
+	NamedChannel string
 	// Forwarded is true if the sender has not authenticated as the event's writer.
 	Forwarded bool
 	// Stale is true if the event is older than its kind allows.
