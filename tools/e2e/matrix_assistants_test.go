@@ -34,7 +34,7 @@ var assistantRows = []row{
 	toolRow("read_thread", func(h *holder) string { return `"message_id":"` + h.message.ID.String() + `"` }),
 	{
 		name: "post without a signature", covers: []string{"POST /api/messages"}, needs: post | writeChannel,
-		scope: api.ScopeMessagesWrite, limitable: true, notInTurn: true, tokenOnly: true,
+		scope: api.ScopeMessagesWrite, limitable: true, notInTurn: true, tokenOnly: true, widens: "channel",
 		try: func(h *holder) bool {
 			return h.can(http.MethodPost, "/api/messages", `{"channel":"id:`+sceneChannel+`","text":"`+rand.Text()+`"}`)
 		},

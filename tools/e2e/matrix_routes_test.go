@@ -35,10 +35,11 @@ var eventRows = []row{
 	queryRow("thread", "/query", `[{`+channelFilter+`,"#e":["MESSAGE"],"depth_limit":5}]`),
 	queryRow("thread window", "/query", `[{`+channelFilter+`,"#e":["MESSAGE"],"thread_window":true}]`),
 	queryRow("feed", "/query", `[{`+channelFilter+`,"feed_types":["activity"],"limit":100}]`),
-	queryRow("HTTP search", "/search", `{"query":"`+sceneWord+`","channels":["`+sceneChannel+`"]}`),
-	queryRow("thread in arrival order", "/api/history", `{"channel":"`+sceneChannel+`","thread":"MESSAGE"}`),
+	queryRow("HTTP search", "/search", `{"query":"`+sceneWord+`","channels":["`+sceneChannel+`"]}`).with("channels"),
+	queryRow("thread in arrival order", "/api/history", `{"channel":"`+sceneChannel+`","thread":"MESSAGE"}`).
+		with("thread"),
 	{
-		name: "channel in arrival order", covers: []string{"POST /api/history"}, needs: readData,
+		name: "channel in arrival order", covers: []string{"POST /api/history"}, widens: "channel around", needs: readData,
 		scope: api.ScopeMessagesRead, limitable: true,
 		try: func(h *holder) bool {
 			body := `{"channel":"` + sceneChannel + `","around":"` + h.message.ID.String() + `"}`
@@ -73,7 +74,7 @@ var eventRows = []row{
 		},
 	},
 	{
-		name: "mark unread", covers: []string{"POST /api/read"}, needs: readData,
+		name: "mark unread", covers: []string{"POST /api/read"}, widens: "marks", needs: readData,
 		scope: api.ScopeMessagesWrite, limitable: true, notInTurn: true, try: (*holder).markUnread,
 	},
 	{
@@ -282,6 +283,7 @@ var adminRows = []row{
 	},
 	{
 		name: "name a channel in a guest's invite", covers: []string{"POST /api/invites"}, needs: moderate | manageChannel,
+		widens: "channels",
 		try: func(h *holder) bool {
 			return h.can(http.MethodPost, "/api/invites", `{"role":"guest","channels":["`+sceneChannel+`"]}`)
 		},

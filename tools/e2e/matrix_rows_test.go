@@ -25,6 +25,7 @@ var matrixRows = slices.Concat(
 	settingsRows,
 	identityRows,
 	notificationRows,
+	parameterRows, hiddenRows,
 )
 
 // matrixExemptions lists the entry points that have no row, by reason.
@@ -33,7 +34,7 @@ var matrixExemptions = map[string][]string{
 	"it only compares the IDs that NEG-OPEN selected":  {"NEG-MSG"},
 	"it relays between two devices and stores nothing": {"GET /pair"},
 	"it acts only on the caller's own turn, which TestHostedAgents checks": {
-		"POST /api/turns/{turn}/progress", "POST /api/turns/{turn}/finish", "POST /api/turns/{turn}/stop",
+		"POST /api/turns/{turn}/progress", "POST /api/turns/{turn}/finish",
 		"POST /api/turn-approvals", "GET /api/turn-approvals/{id}", "POST /api/turn-approvals/push",
 		"POST /api/turns/{turn}/release", "POST /api/turns/{turn}/remote",
 	},

@@ -16,7 +16,8 @@ import (
 
 var signInRows = []row{
 	routeRow(api.StartSession.Route.Pattern, "", `{"name":"matrix"}`, holdKey, ""),
-	routeRow(api.RevokeTokens.Route.Pattern, "?issuer="+nostrtest.PubKey("nobody").String(), "", moderate, ""),
+	routeRow(api.RevokeTokens.Route.Pattern, "?issuer="+nostrtest.PubKey("nobody").String(), "", moderate, "").
+		with("issuer"),
 	routeRow(api.ListDelegations.Route.Pattern, "", "", enter, ""),
 	{
 		// TestDelegations checks whose delegations a member can keep.

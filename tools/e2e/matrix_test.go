@@ -72,6 +72,8 @@ type row struct {
 	name string
 	// covers lists the HTTP routes and client message types that the row exercises.
 	covers []string
+	// widens lists the parameters of covers[0] that the row uses to reach further, separated by spaces.
+	widens string
 	needs  rights
 	// scope is the scope that lets an API token use the row. Without one, tokens must be refused.
 	scope string

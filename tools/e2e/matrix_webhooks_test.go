@@ -22,8 +22,8 @@ func (h *holder) createWebhook() (created api.Webhook) {
 }
 
 var webhookRows = []row{
-	routeRow("POST /api/webhooks", "", webhookRequest, post|manageChannel, ""),
-	routeRow("GET /api/webhooks", "?channel="+sceneChannel, "", manageChannel, ""),
+	routeRow("POST /api/webhooks", "", webhookRequest, post|manageChannel, "").with("channel"),
+	routeRow("GET /api/webhooks", "?channel="+sceneChannel, "", manageChannel, "").with("channel"),
 	{
 		name: "revoke another admin's webhook", covers: []string{"DELETE /api/webhooks/{id}"},
 		needs: writeData | manageChannel,
