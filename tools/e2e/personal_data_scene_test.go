@@ -2,6 +2,7 @@ package e2e_test
 
 import (
 	"encoding/hex"
+	"encoding/json"
 	"io/fs"
 	"maps"
 	"net/http"
@@ -115,10 +116,16 @@ func (o *leaverScene) writeWithOldKey() {
 	result, err := o.finish(once, finish)
 	require.NoError(o, err)
 	o.bob = signedIn{o.with(result.PubKey, result.Session), result.Session}
+	var created struct{ ID string }
 	require.NoError(o, o.call(o.owner, http.MethodPost, "/scim/v2/Users", oidctest.Claims{
 		"schemas": []string{"urn:ietf:params:scim:schemas:core:2.0:User"}, "externalId": "bob",
 		"userName": o.mark("scimuser"), "displayName": o.mark("scimname"),
-	}, new(any)))
+	}, &created))
+	group := scimBody("Group", `"displayName":"Union","members":[{"value":"`+created.ID+`"}]`)
+	require.NoError(o, o.call(o.owner, http.MethodPost, "/scim/v2/Groups", json.RawMessage(group), new(any)))
+	o.must(api.CreateGroup.Call(o.Context(), o.olga.api, api.GroupRequest{Handle: "chess"}))
+	o.must(api.UpdateGroup.Call(o.Context(), o.olga.api,
+		api.GroupUpdate{Handle: "chess", Add: []nostr.PubKey{result.PubKey}}))
 }
 
 func (o *leaverScene) writeMessages() {
@@ -137,6 +144,8 @@ func (o *leaverScene) writeMessages() {
 	o.publish(bob, &nostr.Event{
 		Kind: nostr.KindGenericRepost, Content: string(o.reply.AppendJSON(nil)), Tags: nostr.Tags{{"h", "team"}},
 	})
+	o.must(nil, callPath(ctx, bob, http.MethodPost, "/api/read", json.RawMessage(`{"marks":[{"channel":"team"}]}`),
+		new(any)))
 	o.must(bob.Save(ctx, o.reply.ID, "encrypted", time.Now().Add(time.Hour)))
 	o.must(bob.SendDM(ctx, o.mark("direct"), o.owner.PubKey()))
 	o.publish(bob, sdk.NewForumPost("team", o.mark("post")))
@@ -265,6 +274,23 @@ func (o *leaverScene) findMarks() map[string][]string {
 		return nil
 	}))
 	return found
+}
+
+// findIDs returns the columns that hold one of Bob's keys, or the ID of his account. A row without any text can
+// still say something about him, such as that he was in a group.
+func (o *leaverScene) findIDs() (columns []string) {
+	key := o.bob.PubKey()
+	var account string
+	require.NoError(o, o.c.DB().QueryRow(o.Context(), `SELECT id::text FROM ingest.people WHERE pubkey = $1`, key[:]).
+		Scan(&account))
+	for _, table := range schema.Tables() {
+		var found []string
+		require.NoError(o, o.c.DB().QueryRow(o.Context(), `SELECT ARRAY(
+			SELECT DISTINCT $2 || c.key FROM `+table.Name+` t, json_each_text(to_json(t.*)) AS c WHERE c.value ~ $1)`,
+			account+"|"+key.String()+"|"+o.oldKey.String(), table.Name+".").Scan(&found))
+		columns = append(columns, found...)
+	}
+	return columns
 }
 
 // requireAllMarks shows that findMarks would find each marker if an erasure missed it.

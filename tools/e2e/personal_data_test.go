@@ -164,6 +164,7 @@ func leavesOnlyWhatTheGuideLists(o *leaverScene) {
 	preview := o.erasure(o.oldKey)
 	require.Equal(o, int64(3), preview.Files)
 	require.Empty(o, preview.Pending)
+	require.Subset(o, o.findIDs(), []string{"ingest.scim_members.person", "ingest.group_members.pubkey"})
 
 	o.erase(o.oldKey)
 	o.count(`UPDATE media.waiting_objects SET due_at = 'epoch' WHERE @community > 0`)
@@ -181,6 +182,19 @@ func leavesOnlyWhatTheGuideLists(o *leaverScene) {
 		"sharedfile": {"objects"},
 		"read":       {"ingest.turns"},
 	}, o.findMarks())
+	require.Subset(o, []string{
+		// These keep the person out.
+		"ingest.people.id", "ingest.people.pubkey", "ingest.leases.pubkey", "ingest.vanished.pubkey",
+		"ingest.banned_pubkeys.pubkey", "ingest.banned_pubkeys.decided_by", "ingest.admissions.pubkey",
+		"ingest.archived_identities.pubkey", "ingest.archived_identities.replaced_by",
+		"ingest.agents.owner", "ingest.revoked_agents.owner", "ingest.credentials.issuer",
+		// These are the team's channels, conversations, events and repositories.
+		"ingest.channels.created_by", "ingest.channel_members.pubkey", "ingest.channel_members.added_by",
+		"ingest.events.body", "ingest.events.origin", "ingest.events.audience",
+		"media.repositories.owner", "media.repositories.pusher",
+		// These logs and queues expire by themselves.
+		"audit.blocks.entries", "ingest.moderation_actions.pubkey", "commitlog.entries.body", "workflow.river_job.args",
+	}, o.findIDs())
 	require.Zero(o, o.count(`SELECT FROM ingest.people WHERE community_id = @community
 		AND num_nonnulls(escrowed_key, refresh_token) > 0`))
 

@@ -1,6 +1,7 @@
 package e2e_test
 
 import (
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -219,11 +220,15 @@ func throttlesKeyRequests(co *company) {
 }
 
 func fetchesNoInternalPictures(co *company) {
-	var requests atomic.Int32
-	internal := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests.Add(1) }))
+	// The relay does not trust this server's certificate, so it would connect without sending a request.
+	var connections atomic.Int32
+	internal := httptest.NewUnstartedServer(http.NotFoundHandler())
+	internal.Config.ConnState = func(net.Conn, http.ConnState) { connections.Add(1) }
+	internal.StartTLS()
 	defer internal.Close()
 	co.mustJoin("ada", oidctest.Claims{"picture": internal.URL})
-	require.Zero(co, requests.Load())
+	co.mustJoin("ben", oidctest.Claims{"picture": "http://" + internal.Listener.Addr().String()})
+	require.Zero(co, connections.Load())
 }
 
 func keepsLookAlikeAddressesApart(co *company) {

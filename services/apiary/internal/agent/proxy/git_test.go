@@ -85,6 +85,24 @@ func TestPush_IsSentOnlyIfTheRelayAllowsIt(t *testing.T) {
 	}
 }
 
+func TestGitHost_ReceivesNoOversizedRequest(t *testing.T) {
+	t.Parallel()
+	push := packet(testCommand) + "0000PACK" + strings.Repeat("x", 1000)
+	for service, largest := range map[string]string{
+		githost.ReceivePack: push, githost.UploadPack: strings.Repeat("x", maxFetchRequestBytes),
+	} {
+		var results []error
+		p := startGitHost(t, func(_ http.ResponseWriter, r *http.Request) {
+			_, err := io.Copy(io.Discard, r.Body)
+			results = append(results, err)
+		})
+		p.turn.MaxPushBytes = int64(len(push))
+		toGitHost(p, "POST "+shopPath+service, largest)
+		toGitHost(p, "POST "+shopPath+service, largest+"x")
+		require.Equal(t, []error{nil, &http.MaxBytesError{Limit: int64(len(largest))}}, results, service)
+	}
+}
+
 // toGitHost sends a request to the proxy. header alternates names and values.
 func toGitHost(p *Proxy, line, body string, header ...string) *httptest.ResponseRecorder {
 	method, target, _ := strings.Cut(line, " ")
