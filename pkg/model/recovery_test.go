@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/model/recovery"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
@@ -23,6 +24,12 @@ func TestParse_RejectsAnAlteredCode(t *testing.T) {
 	require.NoError(t, err)
 	altered := strings.Replace(string(raw), "One", "Two", 1)
 	_, err = recovery.Parse(base64.RawURLEncoding.EncodeToString([]byte(altered)))
+	require.ErrorIs(t, err, recovery.ErrMalformed)
+
+	forged, err := wire.DecodeEvent(raw, wire.Limits{})
+	require.NoError(t, err)
+	forged.Sig[63] ^= 1
+	_, err = recovery.Parse(base64.RawURLEncoding.EncodeToString(forged.AppendJSON(nil)))
 	require.ErrorIs(t, err, recovery.ErrMalformed)
 }
 

@@ -27,6 +27,8 @@ func TestDecrypt_ReadsTheSpecsExample(t *testing.T) {
 	require.Equal(t, "a", text)
 	_, err = nip44.Decrypt(key(t, "3"), key(t, "1").PubKey(), example)
 	require.ErrorIs(t, err, nip44.ErrInvalid)
+	_, err = nip44.Decrypt(key(t, "2"), key(t, "1").PubKey(), strings.Replace(example, "5Vsb", "5Vsc", 1))
+	require.ErrorIs(t, err, nip44.ErrInvalid, "only the MAC is wrong")
 }
 
 func FuzzDecrypt(f *testing.F) {

@@ -6,6 +6,8 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +17,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
 
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk/auditlog"
 )
 
@@ -168,4 +171,25 @@ func TestFrontier_MatchesTlog(t *testing.T) {
 		require.Equal(t, want, tree.Append(want[0]))
 		stored = append(stored, want...)
 	}
+}
+
+func TestCheckpoint_RejectsAForgedSignature(t *testing.T) {
+	var genuine, forged auditlog.SignedCheckpoint
+	require.NoError(t, json.Unmarshal([]byte(export(t, "a", "k", 0, 0, nil)[0]), &genuine))
+	require.NoError(t, json.Unmarshal([]byte(export(t, "a", "x", 0, 0, nil)[0]), &forged))
+	forged.Key = genuine.Key
+	check := func(served auditlog.SignedCheckpoint, saved *auditlog.SignedCheckpoint) error {
+		body, err := json.Marshal(served)
+		require.NoError(t, err)
+		relay := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			w.Write(body)
+		}))
+		defer relay.Close()
+		_, _, err = auditlog.Client{HTTP: client.NewHTTP(client.Config{URL: relay.URL})}.Checkpoint(t.Context(), saved)
+		return err
+	}
+	require.NoError(t, check(genuine, &genuine))
+	require.ErrorContains(t, check(forged, nil), "checkpoint signature")
+	require.ErrorContains(t, check(genuine, &forged), "checkpoint signature")
 }

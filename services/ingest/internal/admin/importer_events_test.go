@@ -202,3 +202,16 @@ func TestExport_KeepsChannelMembersWhoMustSignIn(t *testing.T) {
 	require.Contains(t, string(nostrtest.Raw(state[nostr.KindChannelMembers])), hexKey("ben"))
 	require.NotContains(t, string(nostrtest.Raw(state[nostr.KindRelayMembers])), hexKey("ben"))
 }
+
+func TestImportEvents_RejectsForgeries(t *testing.T) {
+	t.Parallel()
+	f := newImportFixture(t)
+	f.mustApply(f.hall()...)
+	genuine := f.message("hall", "hello")
+	signature := *genuine
+	signature.Sig[63] ^= 1
+	content := *genuine
+	content.Content = "goodbye"
+	require.Equal(t, []string{"REJECTED", "REJECTED"}, f.importEvents(&signature, &content))
+	require.Equal(t, []string{"STORED"}, f.importEvents(genuine))
+}
