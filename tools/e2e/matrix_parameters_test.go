@@ -56,10 +56,11 @@ var parameterRows = []row{
 	lookupRow("/api/channels/{channel}/members", "pubkey=OWNER", "OWNER", readChannel, true),
 	lookupRow("/api/members", "pubkey=OWNER", "OWNER", roam, false),
 	{
-		name: "a channel's unread messages", covers: []string{"GET /api/unread"}, widens: "channel", needs: readChannel,
+		name: "a channel's unread messages", covers: []string{"GET /api/unread"}, widens: "channel", needs: readData,
 		scope: api.ScopeMessagesRead, limitable: true, notInTurn: true,
 		try: func(h *holder) bool {
-			return h.sees(`:"`+sceneChannel+`"`, http.MethodGet, "/api/unread?channel="+sceneChannel, "")
+			h.markUnread()
+			return h.sees(h.reply.ID.String(), http.MethodGet, "/api/unread?channel="+sceneChannel, "")
 		},
 	},
 	{

@@ -26,7 +26,8 @@ func TestSourceState_IgnoresForgeries(t *testing.T) {
 			}
 			return state
 		}
-		ev := nostrtest.Event(t, "source", nostrtest.Kind(k), nostrtest.Channel("a"), nostrtest.Tag("e", nostr.ID{1}.String()))
+		ev := nostrtest.Event(t, "source", nostrtest.Kind(k), nostrtest.Channel("a"),
+			nostrtest.Tag("e", nostr.ID{1}.String()))
 		require.NotEqual(t, after(), after(ev), k)
 		ev.Sig[63] ^= 1
 		require.Equal(t, after(), after(ev), k)
