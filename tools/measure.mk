@@ -49,6 +49,9 @@ bench/cost: servers bin/bench #: What a person online costs (BASE is a commit, o
 bench/scaleout: servers bin/bench #: One company on 1, 2 and 4 replicas of every service
 	@bin/bench scaleout $(ARGS)
 
+bench/spread: servers bin/bench #: Live delivery on 1, 2 and 4 fanout replicas, for 200 communities and for one
+	@bin/bench spread $(ARGS)
+
 bench/fanout: bin/apiary bin/bench peers #: Live delivery against khatru, rely and Centrifugo
 	@command -v taskset >/dev/null || { echo "taskset is not on the PATH: install util-linux" >&2; exit 1; }
 	@taskset --cpu-list 1 bin/bench fanout $(ARGS)

@@ -5,6 +5,7 @@
 //	bench history  what everyday reads cost in a company's first month and in its third year
 //	bench cost     what a person who is online costs, alone or compared with another commit
 //	bench scaleout how 1, 2 and 4 replicas of every service divide the work of one company
+//	bench spread   how 1, 2 and 4 fanout replicas divide live delivery, with 200 communities and with one
 //	bench fanout   live delivery, compared with other servers
 //
 // Each prints a table and then a final line with "RESULT" and the measurements as JSON.
@@ -27,7 +28,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-const synopsis = "usage: bench compare|company|history|cost|scaleout|fanout [flags]"
+const synopsis = "usage: bench compare|company|history|cost|scaleout|spread|fanout [flags]"
 
 func main() { cli.Main("bench", command) }
 
@@ -58,6 +59,8 @@ func command(ctx context.Context, args []string, out, _ io.Writer) error {
 		return online.RunCost(ctx, args, out)
 	case "scaleout":
 		return online.RunScaleout(ctx, args, out)
+	case "spread":
+		return runSpread(ctx, args, out)
 	case "-h", "-help", "--help":
 		fmt.Fprintln(out, synopsis)
 		return nil

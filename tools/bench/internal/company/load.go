@@ -43,6 +43,8 @@ const (
 	spare = 20
 	day   = 24 * 60 * 60
 	days  = 10
+	// conversationsPerUser includes the dormant ones. size.conversations counts those with recent messages.
+	conversationsPerUser = 10
 	// everyone is the h value of #everyone.
 	everyone = "c0"
 )
@@ -230,7 +232,7 @@ func (l *loader) addChannels() {
 		}
 		l.addChannel(slices.Sorted(maps.Keys(in)), visibility, "stream", nil)
 	}
-	for seen := map[[2]int]bool{}; len(seen) < l.conversations; {
+	for seen := map[[2]int]bool{}; len(seen) < conversationsPerUser*l.users; {
 		pair := [2]int{l.ordinaryUser(), l.ordinaryUser()}
 		if len(seen) < 10 {
 			pair[0] = typical + len(seen)%2
@@ -250,6 +252,10 @@ func (l *loader) addChannel(members []int, visibility, channelType string, parti
 	c := len(l.members)
 	name := "channel-" + strconv.Itoa(c)
 	weight := math.Pow(float64(len(members)), 0.7)
+	dormant := participants != nil && c >= l.channels+l.conversations
+	if dormant {
+		weight = 0
+	}
 	if c == 0 {
 		name = "everyone"
 	} else {
@@ -257,8 +263,8 @@ func (l *loader) addChannel(members []int, visibility, channelType string, parti
 	}
 	l.members = append(l.members, members)
 	l.weights = append(l.weights, weight)
-	l.add("ingest.channels id h name visibility type participants created_by",
-		c+1, channelID(c), name, visibility, channelType, participants, l.keys[members[0]][:])
+	l.add("ingest.channels id h name visibility type participants created_by snapshot_due",
+		c+1, channelID(c), name, visibility, channelType, participants, l.keys[members[0]][:], !dormant)
 	for i, u := range members {
 		role := "member"
 		if i == 0 && participants == nil {

@@ -31,6 +31,7 @@ const (
 	opBan           = "Ban a member"
 	opReconnect     = "Everybody reconnects, per client"
 	opReconnectMore = "The same with twice as many online"
+	opConverse      = "Start a conversation"
 	// searchPrefix starts the name of every search.
 	searchPrefix = "Search"
 )
@@ -136,6 +137,7 @@ func (r *run) directory(ctx context.Context) {
 		return slices.ContainsFunc(page.Users, func(u api.User) bool { return u.PubKey == keyOf(user).PubKey() })
 	}
 	r.measureEach(ctx, "Find a person", func(int) { find(r.users - 1) })
+	r.measureEach(ctx, "Browse channels", func(int) { get(ctx, seeker, api.ListChannels, api.ChannelQuery{}) })
 	samples := min(r.repeats(250), r.users)
 	complete := 0
 	found := 0
@@ -266,7 +268,13 @@ func (r *run) memberships(ctx context.Context) {
 		}})
 	r.provision(ctx, admin)
 	command(opBan, admin, nostr.KindBan, naming(firstOrdinary+2)) // recruit skips this user
-	command("Create a channel", admin, nostr.KindCreateChannel, nostr.Tag{"h", "new"}, nostr.Tag{"name", "new"})
+	r.measureMedian(ctx, opConverse, hires, func(i int) {
+		newcomer.publish(ctx, nostr.KindOpenConversation, "", naming(r.users+i))
+	})
+	r.measureEach(ctx, "Create a channel", func(i int) {
+		h := fmt.Sprint("new", i)
+		admin.publish(ctx, nostr.KindCreateChannel, "", nostr.Tag{"h", h}, nostr.Tag{"name", h}, nostr.Tag{"unique_name"})
+	})
 	command("Delete a channel", admin, nostr.KindDeleteChannel, inChannel(29))
 }
 

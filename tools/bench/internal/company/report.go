@@ -52,6 +52,10 @@ func (r *report) counts() []count {
 		{"Buffers for a one-person SCIM PATCH", c[opSCIM].Buffers, 5000, false},
 		{"Buffers for a post that notifies nobody", c[opPost].Buffers, 400, false},
 		{"Buffers for a reply that notifies nobody", c[opReply].Buffers, 1000, false},
+		{
+			"Buffers to start a conversation, relative to the small company",
+			c[opConverse].Buffers / r.small.costs[opConverse].Buffers, maxGrowth, false,
+		},
 		{"Presence events per client when all reconnect", c[opReconnect].Presences, 100, false},
 		{"The same with twice as many online", c[opReconnectMore].Presences, 100, false},
 		{"Statements to reconnect the web app", c[opReconnect].Statements, 20, false},

@@ -40,7 +40,7 @@ func Connect(ctx context.Context, cfg Config) (_ *Pool, err error) {
 	group.SetLimit(16)
 	for i := range p.subscribers {
 		group.Go(func() error {
-			s, err := p.dial(gctx, keys[i], func(s *Socket) error { return cfg.Protocol.Subscribe(s, p.topicsOf(i)) })
+			s, err := p.dial(gctx, i, keys[i], func(s *Socket) error { return cfg.Protocol.Subscribe(s, p.topicsOf(i)) })
 			if err == nil {
 				p.subscribers[i] = &subscriber{socket: s}
 				p.readers.Go(func() { p.readDeliveries(p.subscribers[i]) })
@@ -50,7 +50,7 @@ func Connect(ctx context.Context, cfg Config) (_ *Pool, err error) {
 	}
 	for i := range p.publishers {
 		group.Go(func() error {
-			s, err := p.dial(gctx, keys[cfg.Subscribers+i], func(*Socket) error { return nil })
+			s, err := p.dial(gctx, cfg.Subscribers+i, keys[cfg.Subscribers+i], func(*Socket) error { return nil })
 			if err == nil {
 				p.publishers[i] = s
 				p.readers.Go(func() { p.readAcks(s) })
@@ -94,7 +94,7 @@ func (p *Pool) newKeys(ctx context.Context) ([]*nostr.SecretKey, error) {
 }
 
 // dial connects, logs in and runs setUp, all within 30 seconds.
-func (p *Pool) dial(ctx context.Context, key *nostr.SecretKey, setUp func(*Socket) error) (*Socket, error) {
+func (p *Pool) dial(ctx context.Context, client int, key *nostr.SecretKey, setUp func(*Socket) error) (*Socket, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", p.cfg.Addr)
@@ -103,7 +103,11 @@ func (p *Pool) dial(ctx context.Context, key *nostr.SecretKey, setUp func(*Socke
 	}
 	keepOpen := context.AfterFunc(ctx, func() { conn.Close() })
 	s := &Socket{secret: key}
-	if s.Conn, err = rawws.Upgrade(conn, p.cfg.Addr, p.cfg.Path); err != nil {
+	host := p.cfg.Addr
+	if len(p.cfg.Hosts) > 0 {
+		host = p.cfg.Hosts[client%len(p.cfg.Hosts)]
+	}
+	if s.Conn, err = rawws.Upgrade(conn, host, p.cfg.Path); err != nil {
 		return nil, err
 	}
 	if err := p.cfg.Protocol.Login(s); err != nil {

@@ -22,6 +22,8 @@ type Config struct {
 	// Addr is the server's host:port. Path is its WebSocket path; empty means "/".
 	Addr, Path string
 	Protocol   Protocol
+	// Hosts, if set, replaces Addr in the Host header. The clients take them in turn, subscribers first.
+	Hosts []string
 	// Subscribers is the number of connections. Each subscribes to PerSubscriber of the Topics.
 	Subscribers, Topics, PerSubscriber int
 	// Publishers is the number of publishing connections.
