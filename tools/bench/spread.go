@@ -61,7 +61,7 @@ func runSpread(ctx context.Context, args []string, out io.Writer) error {
 	flags.IntVar(&s.channels, "channels", 200, "number of channels, and the larger number of communities")
 	flags.IntVar(&s.readers, "readers", 20, "connections that follow each channel")
 	flags.Float64Var(&s.rate, "rate", 200, "messages per second, in all channels together")
-	flags.DurationVar(&s.duration, "duration", 20*time.Second, "length of each of the six measurements")
+	flags.DurationVar(&s.duration, "duration", 16*time.Second, "length of each of the six measurements")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

@@ -66,6 +66,17 @@ func TestHuddle_ManyChatsFollowParentInPages(t *testing.T) {
 	require.True(t, f.isMember("bob", "other-1"))
 }
 
+func TestHuddle_RemovalEndsAccessToQueuedChats(t *testing.T) {
+	f := newPrivateHuddles(t, "bob")
+	f.addChats("hall", channel.ChatPage+1)
+	f.MustSend("owner", nostr.KindDeleteChannel, "hall")
+	require.True(t, f.isMember("bob", "hall-1"))
+	require.Zero(t, f.Submit(f.Command(f.Community, "owner", nostr.KindRelayRemoveMember, storetest.P("bob"))))
+	require.False(t, f.isMember("bob", "hall-1"))
+	f.SettleChats()
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.hidden_members WHERE pubkey = $1`, storetest.Key("bob")))
+}
+
 func TestDeleteChannel_ReadsOnePageOfChats(t *testing.T) {
 	const chats = 300
 	f := newPrivateHuddles(t, "bob")
