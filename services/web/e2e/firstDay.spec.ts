@@ -187,6 +187,32 @@ test("an emptied canvas is restored, and its tasks are ticked", async ({ owner, 
   await expect(message(page, "I emptied the canvas")).toBeVisible();
 });
 
+test("a canvas's earlier version is deleted, and then its channel", async ({ owner, newPage }) => {
+  const ben = await owner.addMember("Ben Ortiz");
+  const h = "acme";
+  await owner.publish(Kind.CreateChannel, { h, name: h });
+  await owner.publish(Kind.Canvas, { h }, "hunter2", now() - 2);
+  await ben.publish(Kind.Canvas, { h }, "It is hunter2", now() - 1);
+  await owner.publish(Kind.Canvas, { h }, "Ask me");
+  const page = await openAs(await newPage(), owner);
+  await button(page, "Canvas").click();
+  await button(page, "Versions").click();
+  const versions = page.getByRole("dialog").getByRole("listitem");
+  for (const left of [2, 1]) {
+    await button(versions, "Delete").first().click();
+    await button(page.getByRole("dialog", { name: "Delete this version?" }), "Delete").click();
+    await expect(versions).toHaveCount(left);
+  }
+  expect(await ben.post("/query", [{ kinds: [Kind.Canvas], "#h": [h] }])).toMatchObject([
+    { content: "Ask me" },
+  ]);
+  await page.keyboard.press("Escape");
+
+  await owner.publish(Kind.DeleteChannel, { h });
+  await openAdmin(page, "Audit log");
+  await expect(page.getByRole("row").filter({ hasText: "can restore it until" })).toContainText("#acme");
+});
+
 test("a forum is sorted, and says how far back that looks", async ({ owner, newPage }) => {
   const h = "ideas";
   await owner.publish(Kind.CreateChannel, { h, name: h, channel_type: "forum" });

@@ -2,10 +2,11 @@ import { Button, Code, Group, NativeSelect, SimpleGrid, Text, TextInput } from "
 import { Braces, ScrollText } from "lucide-react";
 import { type ChangeEvent, useState } from "react";
 import useSWRImmutable from "swr/immutable";
-import { ChannelLabel } from "../chat/ChannelLabel";
+import { ChannelLabel, useChannelLabel } from "../chat/ChannelLabel";
+import { now } from "../relay/events";
 import { useApi } from "../relay/http";
 import type { AuditEntry as Entry } from "../relay/schema";
-import { useAllChannels } from "../state/channels";
+import { useAllChannels, useChannelUnavailable } from "../state/channels";
 import { IconButton, openDialog } from "../ui/actions";
 import { DataTable } from "../ui/DataTable";
 import { describeError, formatDateTime } from "../ui/format";
@@ -144,8 +145,30 @@ function Entries({ entries, more }: { entries: Entry[]; more: boolean }) {
   );
 }
 
-function Target({ object_type: type = "", object_id: id = "", channel, details }: Entry) {
+const trashSeconds = 30 * 24 * 3600;
+
+/** The entry names only a channel that was open. */
+function DeletedChannel({ object_id: id = "", details, time }: Entry) {
+  const isGone = useChannelUnavailable(id);
+  const label = useChannelLabel(id);
+  const erasure = Date.parse(time) / 1000 + trashSeconds;
+  return (
+    <span>
+      {details?.name ? `#${details.name}` : label}
+      {isGone && erasure > now() && (
+        <Text c="dimmed">
+          The operator can restore it until {formatDateTime(erasure)}, unless it was erased.
+        </Text>
+      )}
+    </span>
+  );
+}
+
+function Target(entry: Entry) {
+  const { object_type: type = "", object_id: id = "", channel, details } = entry;
   if (!type) return null;
+  // A deletion with a cause, such as an import, skips the trash.
+  if (entry.action === "channel.deleted" && !details?.cause) return <DeletedChannel {...entry} />;
   if (type === "channel") return <ChannelLabel id={id} />;
   return (
     <span>

@@ -1,23 +1,11 @@
 // Verifies audit entries in the browser. services/docs/reference/audit.md specifies the formats.
 
-import { ed25519 } from "@noble/curves/ed25519.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { base64 } from "@scure/base";
 import { api } from "../relay/http";
-import type { AuditCheckpoint, AuditEntry as Entry } from "../relay/schema";
-
-/** Returns the tree that a checkpoint describes, or undefined if its signature is wrong. */
-function openCheckpoint({ checkpoint, key }: AuditCheckpoint) {
-  const [text = "", signatureLine = ""] = checkpoint.split("\n\n");
-  const [, size, root] = text.split("\n");
-  // The key starts with an algorithm byte, and the signature with a four-byte key ID.
-  const publicKey = base64.decode(key.split("+").slice(2).join("+")).slice(1);
-  const signature = base64.decode(signatureLine.split(/\s/)[2] ?? "").slice(4);
-  return ed25519.verify(signature, utf8ToBytes(`${text}\n`), publicKey)
-    ? { size: Number(size), root }
-    : undefined;
-}
+import type { AuditEntry as Entry } from "../relay/schema";
+import { openCheckpoint } from "./checkpoint";
 
 /** The log does not use JSON's short escapes for control characters. */
 const longEscapes: Record<string, string> = {

@@ -76,6 +76,7 @@ function Document({ channel }: { channel: Channel }) {
   const outdated = draft.base !== version;
   const empties = Boolean(canvas?.content.trim()) && !draft.text.trim();
   const close = () => update(() => emptyDraft);
+  const back = () => setPicked(undefined);
 
   const store = async (text: string) => {
     await ensureJoined(channel).catch(console.warn); // most open channels also accept non-members' events
@@ -96,7 +97,7 @@ function Document({ channel }: { channel: Channel }) {
       setPicked(chosen.id === version ? undefined : chosen);
       modals.closeAll();
     };
-    openDialog("Versions", <Versions channel={channel.id} onPick={pick} />);
+    openDialog("Versions", <Versions channel={channel} onPick={pick} onDeleted={back} />);
   };
   const replace = async () => {
     const saved = await store(draft.text);
@@ -155,7 +156,6 @@ function Document({ channel }: { channel: Channel }) {
     </>
   );
   if (picked) {
-    const back = () => setPicked(undefined);
     return (
       <Page title="Canvas" subtitle={label} actions={actions}>
         <div className="canvas">

@@ -1,7 +1,12 @@
 import { Stack, Text, UnstyledButton } from "@mantine/core";
+import { Trash2 } from "lucide-react";
 import useSWRInfinite from "swr/infinite";
+import { confirmDelete } from "../chat/MessageActions";
 import { type Event, Kind } from "../relay/events";
 import { query } from "../relay/http";
+import { me } from "../relay/session";
+import { type Channel, useManages } from "../state/channels";
+import { IconButton } from "../ui/actions";
 import { formatDateTime, plural } from "../ui/format";
 import { Author } from "../ui/people";
 import { ShowMore } from "../ui/ShowMore";
@@ -9,22 +14,34 @@ import { Async } from "../ui/states";
 
 const pageSize = 20;
 
+interface Props {
+  channel: Channel;
+  onPick(version: Event): void;
+  onDeleted(): void;
+}
+
 /** Lists the versions of a channel's canvas, newest first. */
-export function Versions({ channel, onPick }: { channel: string; onPick(version: Event): void }) {
+export function Versions({ channel, onPick, onDeleted }: Props) {
+  const manages = useManages(channel);
   const filterAfter = (_: number, previous: Event[] | null) => ({
     kinds: [Kind.Canvas],
-    "#h": [channel],
+    "#h": [channel.id],
     limit: pageSize,
     until: previous?.at(-1)?.created_at,
     before_id: previous?.at(-1)?.id,
   });
   const result = useSWRInfinite(filterAfter, (filter) => query(filter));
+  const remove = (version: Event) =>
+    confirmDelete(version, "version", () => {
+      onDeleted();
+      void result.mutate();
+    });
   return (
     <Async result={result}>
       {(pages) => (
         <Stack>
           <ol className="card listing">
-            {pages.flat().map((version) => (
+            {pages.flat().map((version, index) => (
               <li key={version.id}>
                 <UnstyledButton className="listing-main" onClick={() => onPick(version)}>
                   <Stack gap={2}>
@@ -35,6 +52,9 @@ export function Versions({ channel, onPick }: { channel: string; onPick(version:
                     </Text>
                   </Stack>
                 </UnstyledButton>
+                {index > 0 && (manages || version.pubkey === me()) && (
+                  <IconButton icon={Trash2} label="Delete" onClick={() => remove(version)} />
+                )}
               </li>
             ))}
           </ol>

@@ -47,16 +47,19 @@ const referenceTo = (message: Event) => [
   ["e", message.id],
 ];
 
-function confirmDelete(message: Event) {
+export function confirmDelete(message: Event, noun = "message", onDeleted?: () => void) {
   openForm({
-    title: "Delete this message?",
+    title: `Delete this ${noun}?`,
     body:
       message.pubkey === me()
         ? "It will be removed for everyone. This cannot be undone."
         : "It will be removed for everyone. The server's operator can restore it for 30 days, unless your own agent wrote it.",
     submit: "Delete",
     destructive: true,
-    onSubmit: () => publish(message.pubkey === me() ? Kind.Deletion : Kind.DeleteEvent, referenceTo(message)),
+    onSubmit: () =>
+      publish(message.pubkey === me() ? Kind.Deletion : Kind.DeleteEvent, referenceTo(message)).then(
+        onDeleted,
+      ),
   });
 }
 
