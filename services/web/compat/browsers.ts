@@ -35,6 +35,7 @@ const optional: Record<string, string[]> = {
     ".copyTo(",
   ],
   "the app tests for them": ["navigator.setAppBadge", "navigator.clearAppBadge"],
+  "Safari has no forced colors": ["forced-color-adjust:"],
   "a library tests for them": [
     "navigator.connection",
     "navigator.scheduling",

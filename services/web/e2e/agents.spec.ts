@@ -109,6 +109,7 @@ test("an owner goes from the owner link to an approved tool call", async ({ oper
       await expect(progress(page)).toContainText(/Run the tests.*Roll out.*Shell.*The tests pass/);
       await expect(message(thread(page), "Approval needed")).toContainText("Reported by the agent");
     }
+    await expect(progress(maya).getByRole("status"), "progress is not spoken").toHaveCount(0);
     await expect(button(progress(maya), "Stop")).toBeVisible();
     await expect(button(progress(sam), "Stop")).toBeHidden();
     await expect(button(sam, "Approve")).toBeHidden();

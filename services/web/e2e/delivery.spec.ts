@@ -28,8 +28,8 @@ test("killing a gateway loses and repeats no message", async ({ owner, newPage }
   await say(alice, "before");
   await expect(texts(bob)).toHaveText(["before"]);
   await expect(texts(alice)).toHaveText(["before"]);
-  const reloads: string[] = [];
-  alice.on("request", (request) => request.url().endsWith("/api/history") && reloads.push(request.url()));
+  // The cursor alone must deliver what was missed.
+  await alice.route("**/api/history", (route) => route.abort());
 
   // Freezing the gateway first guarantees that messages are in flight in both directions.
   const { pid } = replica("gateway", 0);
@@ -49,7 +49,6 @@ test("killing a gateway loses and repeats no message", async ({ owner, newPage }
       .toEqual(["after", "backdated", "before", "in flight", "missed"]);
     await expect(page.getByText("Sending…")).toHaveCount(0);
   }
-  expect(reloads, "the cursor makes reloading history unnecessary").toEqual([]);
 });
 
 test("unsent messages survive a reload, and an unusable cursor reloads history", async ({

@@ -29,7 +29,7 @@ test("a phone acts by long press, loads thumbnails and shows uploads", async ({ 
 
   await test.step("a tap presses nothing", async () => {
     await lunch.tap({ trial: true });
-    const { x = 0, y = 0 } = (await button(lunch, "React with 👀").boundingBox()) ?? {};
+    const { x = 0, y = 0 } = (await lunch.getByLabel("React with 👀").boundingBox()) ?? {};
     await page.touchscreen.tap(x + 14, y + 20);
     await expect(lunch.locator(".message-actions")).toHaveCSS("pointer-events", "none");
   });

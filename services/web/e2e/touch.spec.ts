@@ -104,6 +104,6 @@ test("a tap on a message in the inbox opens it", async ({ owner, newPage }) => {
   const page = await openAs(await newPage(phone), owner);
   await openDrawer(page);
   await link(page, "Inbox").tap();
-  await page.getByText("Can you look?").tap();
+  await page.getByRole("main").getByText("Can you look?").tap();
   await expect(page.getByRole("log").locator("[aria-current]")).toContainText("Can you look?");
 });

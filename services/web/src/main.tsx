@@ -2,6 +2,7 @@ import "@fontsource-variable/inter";
 import "@mantine/core/styles.layer.css";
 import "@mantine/notifications/styles.layer.css";
 import "./ui/ui.css";
+import "./ui/accessibility.css";
 import { MantineProvider } from "@mantine/core";
 import { Notifications } from "@mantine/notifications";
 import { setNonce } from "get-nonce";
@@ -19,6 +20,7 @@ import { me, restoreSession } from "./relay/session";
 import { preconnect } from "./relay/socket";
 import { Boundary } from "./ui/Boundary";
 import { Dialogs } from "./ui/Dialogs";
+import { keepFocus } from "./ui/focus";
 import { ignoreComposingKeys } from "./ui/keys";
 import { cssVariables, styleNonce, theme } from "./ui/theme";
 import { supportTranslation } from "./ui/translation";
@@ -33,6 +35,7 @@ const requests: SWRConfiguration = {
 setNonce(styleNonce); // for the scroll lock of dialogs
 supportTranslation();
 ignoreComposingKeys();
+keepFocus();
 restoreSession();
 const signingIn = resumeSignIn();
 if (me() && !signingIn) preconnect();

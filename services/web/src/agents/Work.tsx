@@ -50,7 +50,7 @@ export default function Work({ turn, channel, brief }: WorkProps & { turn: TurnS
     <section className="card work" aria-label="Agent's progress">
       <Group gap="xs" wrap="nowrap" mih={30}>
         {icon}
-        <Text role="status" fw={600} truncate>
+        <Text fw={600} truncate>
           {title}
         </Text>
         {turn.turn && [turn.asker, turn.owner].includes(me()) && (

@@ -69,7 +69,7 @@ export function ChannelView({ id, thread, message }: ChannelViewProps) {
           {ranking ? (
             <RankedPosts channel={channel} order={ranking} onPost={() => setRanking(undefined)} />
           ) : (
-            <MessageList channel={channel} target={thread ? undefined : message} />
+            <MessageList channel={channel} target={thread ? undefined : message} openThread={thread} />
           )}
         </Boundary>
         {channel.type === "direct" && !thread && <AgentWork channel={id} />}

@@ -2,13 +2,14 @@ import { ActionIcon, Button, Checkbox, Group, Text, TextInput } from "@mantine/c
 import { SendHorizontal } from "lucide-react";
 import { type KeyboardEvent, useRef, useState } from "react";
 import { navigate } from "wouter/use-hash-location";
-import { Kind, threadRoot } from "../relay/events";
+import { Kind } from "../relay/events";
 import { withAttachmentLinks } from "../relay/media";
 import { isOnline, publish } from "../relay/socket";
 import { type Channel, channelPath, ensureJoined } from "../state/channels";
 import { typingTimeoutMs, useFeed } from "../state/messages";
 import { sendMessage } from "../state/outbox";
 import { markedName, useProfiles } from "../state/people";
+import { threadRoot } from "../state/threads";
 import { showError } from "../ui/actions";
 import { useChannelLabel } from "./ChannelLabel";
 import { commandIn } from "./completion";

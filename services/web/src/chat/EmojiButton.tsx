@@ -2,6 +2,7 @@ import { Popover } from "@mantine/core";
 import type { LucideIcon } from "lucide-react";
 import { useState } from "react";
 import { IconButton } from "../ui/actions";
+import { middlewares } from "../ui/theme";
 import { EmojiPicker } from "./EmojiPicker";
 import type { PickerProps } from "./emoji";
 
@@ -28,6 +29,7 @@ export function EmojiButton({ icon, label, standardOnly, onPick }: EmojiButtonPr
       onChange={setOpen}
       position="top"
       shadow="md"
+      middlewares={middlewares}
       trapFocus
       transitionProps={{ duration: 0 }}
     >

@@ -1,5 +1,6 @@
 import { Text } from "@mantine/core";
 import { KeyRound } from "lucide-react";
+import { useId } from "react";
 import { type Event, tagValue } from "../relay/events";
 import { keySuffix } from "../state/namesakes";
 import { useOwnName } from "../state/people";
@@ -16,17 +17,18 @@ function Holder({ pubkey }: { pubkey: string }) {
 
 /** Tells a channel that another key can now read it. */
 export function KeyNotice({ event }: { event: Event }) {
+  const id = useId();
   const type = tagValue(event, "apiary:notice");
   const actor = tagValue(event, "actor");
   const from = <Holder pubkey={tagValue(event, "target")} />;
   const to = <Holder pubkey={tagValue(event, "replacement")} />;
   const moderator = actor && <Holder pubkey={actor} />;
   return (
-    <article className="message" tabIndex={-1}>
+    <article className="message" tabIndex={-1} aria-labelledby={id}>
       <span className="deleted-icon">
         <KeyRound />
       </span>
-      <Text c="dimmed" style={{ alignSelf: "center" }}>
+      <Text id={id} c="dimmed" style={{ alignSelf: "center" }}>
         {type === "key_replaced" && (
           <>
             {moderator} replaced the key of {from}. {to} now has their place here.

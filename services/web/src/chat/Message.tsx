@@ -2,7 +2,7 @@ import "./message.css";
 import { Group, Text, UnstyledButton } from "@mantine/core";
 import { GitBranch, GitMerge, Hand, Info } from "lucide-react";
 import { npubEncode } from "nostr-tools/nip19";
-import { memo, useState } from "react";
+import { memo, useId, useState } from "react";
 import { Link } from "wouter";
 import { openProfile } from "../account/profile";
 import { AgentWork, ReplySteps } from "../agents";
@@ -35,6 +35,7 @@ import { editKey, isEditable, MessageEditor, useIsEditing } from "./MessageEdito
 import { Reactions } from "./Reactions";
 import { RichText, syntaxOf, taggedPeople, useTagged } from "./RichText";
 import { isHeaderless, isPushNotice, speakerOf } from "./rows";
+import { useSentence } from "./speech";
 import { useLongPress } from "./useLongPress";
 import { groups } from "./useMentions";
 
@@ -95,7 +96,12 @@ export const Message = memo(function Message({ event, channel, inThread, follows
   const longPress = useLongPress(() => openMessageSheet({ message: event, channel, inThread }));
   // A tap also counts as hovering, and would press a button of the toolbar that it reveals.
   const [pointer, setPointer] = useState<string>();
-  const replies = !inThread && <ThreadLink root={event} />;
+  const id = useId();
+  const hasReplies = Boolean(useThreadSummary(channel.id, event.id)?.replies) && !inThread;
+  const sentence = useSentence(event, edit);
+  // What a notice or a request shows is not in its event's text.
+  const name = isNotice || isApproval ? { "aria-labelledby": id } : { "aria-label": sentence };
+  const replies = !inThread && <ThreadLink id={`${id}-replies`} root={event} />;
   const content = isApproval ? (
     <ApprovalCard request={event} />
   ) : (
@@ -105,6 +111,8 @@ export const Message = memo(function Message({ event, channel, inThread, follows
     <article
       className={isNotice ? "message notice" : "message"}
       tabIndex={-1}
+      {...name}
+      aria-describedby={hasReplies ? `${id}-replies` : undefined}
       data-continued={grouped}
       data-post={isCard}
       data-mentioned={!fromRelay && mentioned}
@@ -114,7 +122,7 @@ export const Message = memo(function Message({ event, channel, inThread, follows
       {...(hasActions && longPress)}
     >
       {isNotice ? <NoticeIcon event={event} /> : <Gutter event={event} grouped={grouped} />}
-      <div>
+      <div id={id}>
         {!grouped && !isNotice && <MessageHeader event={event} pinned={pinned} />}
         {editing ? <MessageEditor id={key} message={event} edit={edit} channel={channel} /> : content}
         {isNotice && !isApproval && (
@@ -235,14 +243,14 @@ export function MessageBody({ event, edit, linked }: BodyProps) {
   );
 }
 
-function ThreadLink({ root }: { root: Event }) {
+function ThreadLink({ id, root }: { id: string; root: Event }) {
   const thread = useThreadSummary(tagValue(root, "h"), root.id);
   const count = thread?.replies;
   const relayKey = usePeople((people) => people.relayKey);
   const participants = (thread?.participants ?? []).filter((pubkey) => pubkey !== relayKey);
   if (!count && root.kind !== Kind.ForumPost) return null;
   return (
-    <Link className="thread-link" to={channelPath(tagValue(root, "h"), root.id)}>
+    <Link id={id} className="thread-link" to={channelPath(tagValue(root, "h"), root.id)}>
       {participants.length > 0 && (
         <Group gap={3} aria-hidden>
           {participants.slice(0, 4).map((pubkey) => (

@@ -17,7 +17,7 @@ import {
 } from "lucide-react";
 import { useState } from "react";
 import { navigate } from "wouter/use-hash-location";
-import { type Event, Kind, tagValue, threadRoot } from "../relay/events";
+import { type Event, Kind, tagValue } from "../relay/events";
 import { relayUrl } from "../relay/http";
 import { currentVersion } from "../relay/media";
 import { me } from "../relay/session";
@@ -27,6 +27,7 @@ import { type Channel, channelPath, hasJoined, useManages } from "../state/chann
 import { messagePath } from "../state/links";
 import { feedOf, useAnnotations } from "../state/messages";
 import { draftFor } from "../state/saved";
+import { threadRoot } from "../state/threads";
 import { scopeOf } from "../state/timeline";
 import { markUnread } from "../state/unread";
 import { IconButton, openDialog, openForm, showSuccess } from "../ui/actions";

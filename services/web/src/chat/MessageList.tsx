@@ -1,15 +1,18 @@
 import "./reading.css";
 import { ActionIcon, Loader, Text } from "@mantine/core";
 import { ArrowDown, MessagesSquare, Trash2 } from "lucide-react";
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
+import { useEffect, useMemo, useRef, useState } from "react";
 import { Virtualizer, type VirtualizerHandle } from "virtua";
-import { Link } from "wouter";
+import { Link, Redirect } from "wouter";
 import { type Event, Kind } from "../relay/events";
 import { me } from "../relay/session";
 import { type Channel, channelPath } from "../state/channels";
+import { messagePath } from "../state/links";
 import { useHistory } from "../state/pages";
 import { Reading } from "../state/reading";
+import { mayRefresh } from "../state/refresh";
 import { isKeyNotice } from "../state/retired";
+import { threadRoot } from "../state/threads";
 import { isNotice, isPlaceholder } from "../state/timeline";
 import { isHeld, markSeen, release, unreadIn, useUnreadScopes } from "../state/unread";
 import { Boundary } from "../ui/Boundary";
@@ -19,8 +22,10 @@ import { KeyNotice } from "./KeyNotice";
 import { Message } from "./Message";
 import { CallNotice, ChannelNotice, EditNotice } from "./Notices";
 import { collapseRuns, layOut } from "./rows";
+import { useSpokenArrivals } from "./speech";
 import { UnreadBar } from "./UnreadBar";
 import { useRowFocus } from "./useRowFocus";
+import { useSteadyRows } from "./useSteadyRows";
 import { useStickToBottom } from "./useStickToBottom";
 import { rowsOnScreen, useArrival, useViewport } from "./useViewport";
 
@@ -38,6 +43,8 @@ interface ListProps {
   thread?: string;
   /** The ID of a message to scroll to and highlight. */
   target?: string;
+  /** The thread that is open beside a channel. */
+  openThread?: string;
   /** Reports whether a thread has replies. */
   onReplies?(any: boolean): void;
 }
@@ -57,10 +64,20 @@ export function MessageList(props: ListProps) {
     </Empty>
   );
   const loading = view.hasOlder || view.hasNewer;
+  const isEmpty = !loading && view.rows.every(isNotice);
+  useEffect(() => {
+    if (isEmpty && mayRefresh()) void view.history.check([]);
+  }, [isEmpty, view]);
+  useSpokenArrivals(view.history.scope, view.rows);
+  // A link to a reply that names only its parent takes that parent for the thread.
+  const [first] = view.rows;
+  const outer = first && first.id === thread && threadRoot(first);
+  if (outer)
+    return <Redirect to={channelPath(channel.id, outer) + messagePath(target ?? first.id)} replace />;
   return (
     <Async result={{ data: view.opening, error: view.error, mutate: view.history.retry }}>
       {({ serial, row }) => {
-        if (!loading && view.rows.every(isNotice)) return empty;
+        if (isEmpty) return empty;
         if (view.rows.length === 0) return <Loading />;
         return <Rows key={serial} start={row} {...props} {...view} />;
       }}
@@ -76,22 +93,13 @@ const noticesByKind: Record<number, typeof KeyNotice> = {
 /** Returns the component for a row that is not a message. */
 const noticeFor = (row: Event) => (isKeyNotice(row) ? KeyNotice : noticesByKind[row.kind]);
 
-/** Reports whether rows were added or removed at the start, which the virtualizer must be told. */
-function useShift(rows: Event[]): boolean {
-  const previous = useRef(rows);
-  useLayoutEffect(() => {
-    previous.current = rows;
-  });
-  const startsLater = (a: Event[], b: Event[]) => a.findIndex(({ id }) => id === b[0]?.id) > 0;
-  return startsLater(rows, previous.current) || startsLater(previous.current, rows);
-}
-
 type RowsProps = ListProps & ReturnType<typeof useHistory> & { start?: string };
 
 function Rows({
   channel,
   thread,
   target,
+  openThread,
   start,
   history,
   rows: events,
@@ -129,6 +137,7 @@ function Rows({
   const wasUnread = useRef(Boolean(unread.first));
   const [reading] = useState(() => new Reading(me()));
   const marked = useRef("");
+  const steady = useSteadyRows(virtualizer, rows);
   useViewport(scroller, arrived, (element) => {
     const onScreen = rowsOnScreen(element);
     const attentive = document.visibilityState === "visible" && document.hasFocus() && !isHeld(scope);
@@ -140,24 +149,20 @@ function Rows({
     if (through && marked.current !== mark) markSeen(scope, through);
     marked.current = mark;
 
-    const top = rows.findIndex(({ id }) => id === onScreen[0]);
-    if (atEnd) history.place = undefined;
-    else if (onScreen[0] && virtualizer.current)
-      history.place = {
-        row: onScreen[0],
-        offset: element.scrollTop - virtualizer.current.getItemOffset(top),
-      };
+    const [place] = steady.hold(atEnd ? [] : onScreen, element.scrollTop);
+    if (place || atEnd) history.place = place;
 
     const middle = atEnd ? rows.at(-1)?.id : onScreen[onScreen.length >> 1];
     if (middle && rows.length >= minTrimmedRows) history.trim(middle);
     if (error || element.clientHeight === 0) return;
+    if (onScreen.length > 0 && mayRefresh()) void history.check(onScreen);
     const below = element.scrollHeight - element.clientHeight - element.scrollTop;
     if (below < prefetchPixels) void history.loadNewer();
     if (onScreen.length > 0 && element.scrollTop < prefetchPixels && (!atEnd || below < 1))
       void history.loadOlder();
   });
 
-  const focus = useRowFocus(scroller, virtualizer, rows);
+  const focus = useRowFocus(scroller, virtualizer, rows, { start, target, openThread });
   const [headings] = useState(() => new Set<string>());
   const items = useMemo(() => layOut(rows, headings, thread, divider), [rows, headings, thread, divider]);
   const renderContent = (row: Event, follows?: string) => {
@@ -178,29 +183,19 @@ function Rows({
         labels={[firstReply && "Replies", newDay && (index > 0 || !hasOlder) && formatDay(row.created_at)]}
         isNew={row.id === divider}
       />
-      <div data-row={row.id} aria-current={row.id === target || undefined}>
+      <div
+        data-row={row.id}
+        data-active={row.id === focus.current}
+        aria-current={row.id === target || undefined}
+      >
         <Boundary inline>{renderContent(row, follows)}</Boundary>
       </div>
       {index === rows.length - 1 && hasNewer && <Loading />}
     </div>
   );
   return (
-    <div className="pane">
+    <div className="pane message-list">
       <UnreadBar history={history} />
-      {focus.before}
-      <div
-        ref={scroller}
-        className="messages"
-        role="log"
-        aria-label="Messages"
-        aria-live={atEnd ? "polite" : "off"}
-        {...focus.handlers}
-      >
-        <Virtualizer ref={virtualizer} data={items} shift={useShift(rows)} keepMounted={focus.keepMounted}>
-          {renderRow}
-        </Virtualizer>
-      </div>
-      {focus.after}
       {!atEnd && (
         <ActionIcon
           className="jump"
@@ -214,6 +209,20 @@ function Rows({
           <ArrowDown />
         </ActionIcon>
       )}
+      {focus.before}
+      <div
+        ref={scroller}
+        className="messages"
+        role="log"
+        aria-label="Messages"
+        aria-live="off" // scrolling adds rows too, so useSpokenArrivals speaks the new ones
+        {...focus.handlers}
+      >
+        <Virtualizer ref={virtualizer} data={items} shift={steady.shift} keepMounted={focus.keepMounted}>
+          {renderRow}
+        </Virtualizer>
+      </div>
+      {focus.after}
     </div>
   );
 }
@@ -234,7 +243,7 @@ function Separator({ labels, isNew }: { labels: (string | false)[]; isNew: boole
 /** Stands for the deleted first message of a thread. thread is the path of its replies. */
 function DeletedMessage({ thread }: { thread?: string }) {
   return (
-    <article className="message" tabIndex={-1}>
+    <article className="message" tabIndex={-1} aria-label="This message was deleted.">
       <span className="deleted-icon">
         <Trash2 />
       </span>

@@ -2,7 +2,7 @@
 
 import { UnstyledButton } from "@mantine/core";
 import { AtSign, Headphones, Info, type LucideIcon, PhoneMissed } from "lucide-react";
-import { Fragment, type PropsWithChildren, useState } from "react";
+import { Fragment, type PropsWithChildren, useId, useState } from "react";
 import { Link } from "wouter";
 import { type Event, Kind, tagValue } from "../relay/events";
 import { me } from "../relay/session";
@@ -20,15 +20,17 @@ import { type Change, changesIn } from "./rows";
 const maxChanges = 3;
 
 function Row({ event, icon: Icon, children }: PropsWithChildren<{ event: Event; icon: LucideIcon }>) {
+  const id = useId();
   return (
     <div
       className="message notice"
       role="note"
+      aria-labelledby={id}
       tabIndex={-1}
       data-mentioned={event.kind === Kind.MessageEdit}
     >
       <Icon />
-      <div className="sentence">
+      <div id={id} className="sentence">
         {children} <Time event={event} />
       </div>
     </div>

@@ -51,7 +51,9 @@ async function fetchPosts(channel: string, pages: number) {
 
 function usePosts(channel: string, pages: number, order: Order) {
   const [live, setLive] = useState<Event[]>([]);
-  const result = useSWR(["posts", channel, pages], () => fetchPosts(channel, pages), {
+  // The pages replace the live events from before the request.
+  const load = async () => ({ ...(await fetchPosts(channel, pages)), replaced: live.map(({ id }) => id) });
+  const result = useSWR(["posts", channel, pages], load, {
     keepPreviousData: true,
     revalidateOnFocus: false,
   });
@@ -67,10 +69,11 @@ function usePosts(channel: string, pages: number, order: Order) {
     });
     return () => void close();
   }, [channel, mutate, isFull]);
-  const posts = useMemo(
-    () => rankPosts([...(data?.events ?? []), ...live], data?.threads ?? [], order),
-    [data, live, order],
-  );
+  const posts = useMemo(() => {
+    const replaced = new Set(data?.replaced);
+    const newer = live.filter(({ id }) => !replaced.has(id));
+    return rankPosts([...(data?.events ?? []), ...newer], data?.threads ?? [], order);
+  }, [data, live, order]);
   return { result, posts };
 }
 

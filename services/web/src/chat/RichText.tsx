@@ -72,6 +72,16 @@ export function useTagged(message: Event, edit?: Event): Reference[] {
   return references.sort(longestFirst);
 }
 
+/** Returns a reference for each NIP-27 link to a profile in a text. */
+export function useProfileLinks(text: string) {
+  const links = distinct(text, /nostr:(?:npub|nprofile)1[a-z0-9]+/g).filter((link) => isHex32(keyOf(link)));
+  return useProfiles(links.map(keyOf)).map((profile, i) => ({
+    source: links[i] as string,
+    label: `@${profile.name}`,
+    ...referenceTo(profile),
+  }));
+}
+
 interface RichTextProps {
   text: string;
   references?: Reference[];
@@ -83,17 +93,12 @@ interface RichTextProps {
 
 /** Markdown with emoji codes, NIP-27 profile links, the user's channels and further references. */
 export function RichText({ text, references = [], syntax, fold, onRender }: RichTextProps) {
-  const links = distinct(text, /nostr:(?:npub|nprofile)1[a-z0-9]+/g).filter((link) => isHex32(keyOf(link)));
-  const linked = useProfiles(links.map(keyOf));
+  const linked = useProfileLinks(text);
   const codes = codesIn(text).filter((code) => !references.some(({ source }) => source === code));
   const emoji = useEmoji(codes.length > 0).data;
   const channels = useChannels().data ?? [];
   const implied: Reference[] = [
-    ...linked.map((profile, i) => ({
-      source: links[i] as string,
-      label: `@${profile.name}`,
-      ...referenceTo(profile),
-    })),
+    ...linked,
     ...codes
       .map((source) => ({ source, label: emojiNamed(emoji, source.slice(1, -1)), plain: true }))
       .filter(({ label }) => label),

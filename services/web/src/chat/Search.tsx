@@ -13,7 +13,8 @@ import { useChannels, visibleChannels } from "../state/channels";
 import { contextPath, searchPath } from "../state/links";
 import { useReader } from "../state/lists";
 import { everybody, profileOf, useProfiles } from "../state/people";
-import { formatDateTime, formatRecent } from "../ui/format";
+import { announce } from "../ui/announce";
+import { formatDateTime, formatRecent, plural } from "../ui/format";
 import { Page } from "../ui/layout";
 import { Author } from "../ui/people";
 import { Async, Empty } from "../ui/states";
@@ -122,6 +123,10 @@ function Results({ text, sort }: { text: string; sort: string }) {
   );
   const hits = result.data?.flatMap((page) => page.hits) ?? [];
   const last = result.data?.at(-1);
+  const count = last && `${plural(hits.length, "result")}${last.next_cursor ? " so far" : ""} for ${text}`;
+  useEffect(() => {
+    if (count) announce(count);
+  }, [count]);
   // A search that stopped at its budget has not shown that nothing matches.
   const empty = !last?.next_cursor && problems.length === 0 && <NoResults {...names} />;
   return (

@@ -1,6 +1,15 @@
-import { type FocusEvent, type KeyboardEvent, type RefObject, useEffect, useRef, useState } from "react";
+import {
+  type FocusEvent,
+  type KeyboardEvent,
+  type RefObject,
+  useEffect,
+  useLayoutEffect,
+  useRef,
+  useState,
+} from "react";
 import type { VirtualizerHandle } from "virtua";
 import type { Event } from "../relay/events";
+import { usesKeyboard } from "../ui/focus";
 import { rowsOnScreen } from "./useViewport";
 
 /** The number of rows by which each key moves the focus. */
@@ -18,9 +27,33 @@ const controlsOf = (row: Element) =>
     (control) => control.tabIndex >= 0 && !control.matches(":disabled") && control.offsetParent,
   );
 
+/** Returns the ID of the row that has taken the place of a removed one. */
+function successorOf(removed: string, before: Event[], rows: Event[]): string {
+  const above = new Set(
+    before
+      .slice(
+        0,
+        before.findIndex(({ id }) => id === removed),
+      )
+      .map(({ id }) => id),
+  );
+  const index = rows.findLastIndex(({ id }) => above.has(id));
+  return (rows[index + 1] ?? rows[index])?.id ?? "";
+}
+
 /** Moves the focus to the composer in the same pane as element. */
 export const focusComposer = (element: Element | null) =>
   element?.closest("section")?.querySelector<HTMLElement>(".composer:not(article *) textarea")?.focus();
+
+/** The IDs of the rows that the focus prefers. */
+interface Landmarks {
+  /** Where the list opened. */
+  start?: string;
+  /** The message that a link led to. */
+  target?: string;
+  /** The message whose thread is open. */
+  openThread?: string;
+}
 
 /**
  * Makes a list of messages one tab stop. The arrow keys move between rows, Enter moves to the controls
@@ -31,11 +64,12 @@ export function useRowFocus(
   scroller: RefObject<HTMLElement | null>,
   virtualizer: RefObject<VirtualizerHandle | null>,
   rows: Event[],
+  landmarks: Landmarks,
 ) {
   const start = useRef<HTMLSpanElement>(null);
   const end = useRef<HTMLSpanElement>(null);
   /** The row that had the focus last, and whether it has yet to receive it. */
-  const [current, setCurrent] = useState({ id: "", pending: false });
+  const [current, setCurrent] = useState({ id: landmarks.target ?? "", pending: false });
   const index = rows.findIndex(({ id }) => id === current.id);
   const articleOf = (id?: string) =>
     scroller.current?.querySelector<HTMLElement>(`[data-row="${id}"] .message`);
@@ -53,10 +87,29 @@ export function useRowFocus(
     return () => cancelAnimationFrame(frame);
   });
 
+  // This runs before keepFocus, which sends a lost focus to the edge of the list.
+  const previous = useRef({ rows, openThread: landmarks.openThread });
+  useLayoutEffect(() => {
+    const before = previous.current;
+    previous.current = { rows, openThread: landmarks.openThread };
+    const root = landmarks.openThread ? -1 : rows.findIndex(({ id }) => id === before.openThread);
+    if (root >= 0) {
+      const pending = document.activeElement === document.body && usesKeyboard();
+      if (pending) virtualizer.current?.scrollToIndex(root, { align: "nearest" });
+      setCurrent({ id: before.openThread ?? "", pending });
+    } else if (current.id && index < 0) {
+      setCurrent({ ...current, id: successorOf(current.id, before.rows, rows) });
+    }
+  });
+
   const enter = ({ relatedTarget }: FocusEvent) => {
-    if (!scroller.current || scroller.current.contains(relatedTarget)) return;
+    if (!scroller.current || scroller.current.contains(relatedTarget) || current.pending) return;
     const onScreen = rowsOnScreen(scroller.current);
-    articleOf(onScreen.includes(current.id) ? current.id : onScreen.at(-1))?.focus({ preventScroll: true });
+    const id = onScreen.includes(current.id) ? current.id : onScreen.at(-1);
+    if (id) return articleOf(id)?.focus({ preventScroll: true });
+    // No row has been drawn yet.
+    const row = rows[index] ?? rows.find(({ id }) => id === landmarks.start) ?? rows.at(-1);
+    setCurrent({ id: row?.id ?? "", pending: true });
   };
 
   const move = (step: number) => {
@@ -89,10 +142,11 @@ export function useRowFocus(
     event.preventDefault();
   };
 
-  const edge = { tabIndex: 0, onFocus: enter };
+  const edge = { className: "list-edge", tabIndex: 0, onFocus: enter };
   return {
     before: <span ref={start} {...edge} />,
     after: <span ref={end} {...edge} />,
+    current: current.id,
     handlers: { onFocus, onKeyDown },
     /** Removing the focused row from the DOM would lose the focus. */
     keepMounted: index >= 0 ? [index] : [],

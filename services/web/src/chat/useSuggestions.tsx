@@ -5,6 +5,7 @@ import { type KeyboardEvent, type ReactNode, useId, useState } from "react";
 import type { Channel } from "../state/channels";
 import { type CustomEmoji, useCustomEmoji } from "../state/customEmoji";
 import { EmojiImage } from "../ui/emoji";
+import { reveal } from "../ui/layout";
 import { endsInCode, type Reference } from "../ui/markup";
 import { Person } from "../ui/people";
 import { matchTargets, type Target, unfinishedIn } from "./completion";
@@ -151,6 +152,7 @@ export function useSuggestions({ channel, targets, withCustomEmoji, head, onPick
           id={id + index}
           type="button"
           role="option"
+          ref={index === selected ? reveal : undefined}
           tabIndex={-1}
           aria-selected={index === selected}
           onMouseDown={(event) => event.preventDefault()} // keeps the focus in the text

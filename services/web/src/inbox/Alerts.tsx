@@ -4,21 +4,22 @@ import { useEffect, useEffectEvent } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { create } from "zustand";
 import { useChannelLabel } from "../chat/ChannelLabel";
+import { speak, useAuthorName } from "../chat/speech";
 import { refreshPreferences } from "../notifications";
 import { isActive } from "../notifications/activity";
 import { isEnabled } from "../notifications/device";
 import { offerNotifications } from "../notifications/Offer";
 import { hasPush, permission } from "../notifications/push";
-import { assistantName, authorOf, type Event, messageKinds, now, webhookName } from "../relay/events";
+import { authorOf, type Event, messageKinds, now } from "../relay/events";
 import { attentionIn, badgeCountIn, useAttentionScopes } from "../state/attention";
 import { joinedChannels } from "../state/channels";
 import { contextPath } from "../state/links";
 import { levelOf } from "../state/mute";
 import { hasKeyword, isSilent, preferences, useAccount } from "../state/notifications";
-import { markedName, useProfile } from "../state/people";
+import { useProfile } from "../state/people";
 import type { Arrival } from "../state/readState";
 import { useDueCount } from "../state/saved";
-import { total, unreadIn } from "../state/unread";
+import { total, unreadIn, unreadMentioning } from "../state/unread";
 import { setAttention } from "../ui/attention";
 import { Boundary } from "../ui/Boundary";
 import { formatCount } from "../ui/format";
@@ -48,9 +49,11 @@ function isWanted(event: Event, { channel, thread, mention }: Arrival): boolean 
   return messageKinds.includes(event.kind) && hasKeyword(event.content, preferences().keywords);
 }
 
-/** Schedules an alert for a new unread message, if it is meant for the user and push will not show it. */
+/** Announces a new unread message that is meant for the user, and schedules an alert unless push shows it. */
 export function queueAlert(event: Event, arrival: Arrival) {
-  if (!isWanted(event, arrival) || (hasPush() && !isActive())) return;
+  if (!isWanted(event, arrival)) return;
+  speak(event, true);
+  if (hasPush() && !isActive()) return;
   offerNotifications();
   refreshPreferences(); // another device may have paused notifications
   const others = usePending.getState().alerts.filter((alert) => alert.arrival.key !== arrival.key);
@@ -85,15 +88,12 @@ export function notifyDevice({ title, body, tag, path }: DeviceAlert) {
 /** It is a component so that the names load during the grace period. */
 function Alert({ event, arrival }: Pending) {
   const profile = useProfile(authorOf(event));
-  const name = markedName(profile);
-  const person = assistantName(event) ? `${name} (assistant)` : name;
-  const author = webhookName(event) ? `${webhookName(event)} (bot)` : person;
+  const author = useAuthorName(event);
   const place = useChannelLabel(arrival.channel);
   const raise = useEffectEvent(() => {
     usePending.setState(({ alerts }) => ({ alerts: alerts.filter((alert) => alert.arrival !== arrival) }));
-    const unread = unreadIn(arrival);
-    if (!isWanted(event, arrival)) return;
-    if (!unread || (arrival.mention && !unread.mentionIds.includes(arrival.id))) return;
+    const unread = arrival.mention ? unreadMentioning(arrival.id) : unreadIn(arrival);
+    if (!unread || !isWanted(event, arrival)) return;
     const title = place === profile.name ? author : `${author} in ${place}`;
     const count = attentionIn(unread);
     notifyDevice({

@@ -75,6 +75,7 @@ export default function Inbox() {
   ];
   const result = useSWR(useUnreadLoaded() && ["inbox", ...ids.toSorted()], ([, ...ids]) => fetchItems(ids), {
     keepPreviousData: true,
+    revalidateOnFocus: false,
     compare: Object.is, // the default takes all maps for equal
   });
   const { data, mutate } = result;

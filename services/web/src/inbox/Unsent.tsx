@@ -3,9 +3,10 @@ import { Link } from "wouter";
 import { ChannelLabel } from "../chat/ChannelLabel";
 import { Delivery } from "../chat/Delivery";
 import { MessageBody } from "../chat/Message";
-import { type Event, tagValue, threadRoot } from "../relay/events";
+import { type Event, tagValue } from "../relay/events";
 import { channelPath, useChannel } from "../state/channels";
 import { useOutbox } from "../state/outbox";
+import { threadRoot } from "../state/threads";
 import { formatRecent } from "../ui/format";
 import { Section } from "./parts";
 

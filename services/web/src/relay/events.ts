@@ -39,12 +39,6 @@ export const authorOf = (event: Event) => tagsNamed(event, "apiary:assistant")[0
 /** Reports whether text has the form of a public key, event ID or SHA-256 hash. */
 export const isHex32 = (text: string) => /^[0-9a-f]{64}$/.test(text);
 
-/** Returns the ID of the thread that a message replies to (NIP-10), if any. */
-export function threadRoot(event: Pick<Event, "tags">): string | undefined {
-  const marked = (marker: string) => tagsNamed(event, "e").find((tag) => tag[3] === marker)?.[1];
-  return marked("reply") && (marked("root") ?? marked("reply"));
-}
-
 /** Sorts by the authors' clocks, in the exact reverse of the order of a query (NIP-01). */
 export const oldestFirst = (a: Event, b: Event) =>
   a.created_at - b.created_at || Number(a.id < b.id) - Number(a.id > b.id);

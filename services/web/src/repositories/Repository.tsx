@@ -10,6 +10,7 @@ import { Heading, Page } from "../ui/layout";
 import { Markdown } from "../ui/Markdown";
 import { codeBlock } from "../ui/markup";
 import { Async, Empty } from "../ui/states";
+import { middlewares } from "../ui/theme";
 import { Changes } from "./Changes";
 import { History } from "./Commits";
 import { Files } from "./Files";
@@ -56,7 +57,14 @@ export function Repository({ at, segments }: RepositoryProps) {
 
 function Clone({ at }: { at: Repo }) {
   return (
-    <Popover position="bottom-end" width="min(26rem, 92vw)" shadow="md" trapFocus returnFocus>
+    <Popover
+      position="bottom-end"
+      width="min(26rem, 92vw)"
+      shadow="md"
+      middlewares={middlewares}
+      trapFocus
+      returnFocus
+    >
       <Popover.Target>
         <Button size="xs" variant="default" leftSection={<Download />}>
           Clone

@@ -63,6 +63,7 @@ export default function Saved() {
   const all = useOpenItems();
   const items = all.slice(0, limit);
   const result = useSWR(list.data && ["saved", ...items.map(({ id }) => id)], () => fetchEntries(items), {
+    revalidateOnFocus: false,
     keepPreviousData: true,
   });
   const { data, mutate } = result;

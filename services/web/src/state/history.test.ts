@@ -94,6 +94,7 @@ const action = fc.constantFrom(
   "newer",
   "open",
   "latest",
+  "check",
 );
 
 test("the window is always a gapless part of the channel, in arrival order", () =>
@@ -112,6 +113,10 @@ test("the window is always a gapless part of the channel, in arrival order", () 
             older: () => void history.loadOlder(),
             newer: () => void history.loadNewer(),
             open: () => void history.open(String(n)),
+            check: () => {
+              history.invalidate();
+              void history.check(ids(history.rows).slice(n % 8, (n % 8) + 2));
+            },
             latest: () => void history.open(),
           };
           await actions[name]();
@@ -190,3 +195,30 @@ test("a placeholder is an anchor, until its thread is gone", async () => {
   await history.loadOlder();
   assert.deepEqual(ids(history.rows), ["older", "root"]);
 });
+
+test("checking the rows on screen repairs changes that had no live event", () =>
+  fc.assert(
+    fc.asyncProperty(fc.array(fc.nat(20)), fc.boolean(), async (erased, hasGap) => {
+      const { log, history, post, drain } = setUp(20);
+      for (const load of [() => history.open(), history.loadOlder, history.loadOlder]) {
+        void load();
+        await drain();
+      }
+      for (const index of erased) log.splice(index, 1);
+      log.splice(-1, 0, fakeEvent("restored"));
+      if (hasGap) {
+        history.interrupt();
+        for (let i = 0; i < 6; i++) log.push(fakeEvent(`missed ${i}`));
+      }
+      post();
+      history.invalidate();
+      for (let i = 0; i < 20; i++) {
+        void history.check(ids(history.rows));
+        void history.loadNewer();
+        await drain();
+      }
+      assert.ok(history.rows.length > 0);
+      assert.deepEqual(ids(history.rows), ids(log.slice(-history.rows.length)));
+    }),
+    { numRuns: 200, seed: 1 },
+  ));

@@ -1,10 +1,12 @@
 // A bounded window onto a channel or thread, in the order in which the relay received the messages.
 
 import { createStore } from "zustand";
-import type { Event } from "../relay/events";
+import { type Event, Kind, tagValue } from "../relay/events";
 import { HttpError } from "../relay/http";
-import { deletedBy, isPlaceholder, isRow, isRowOf, placeholder, type Scope } from "./timeline";
+import { knownRoot } from "./threads";
+import { deletedBy, isPlaceholder, isRow, isRowOf, placeholder, type Scope, summarizedBy } from "./timeline";
 
+export const pageSize = 50;
 /** A window that exceeds maxRows is trimmed to trimmedRows. */
 export const maxRows = 400;
 const trimmedRows = 250;
@@ -29,6 +31,8 @@ export interface Source {
   /** Fails with status 404 if the anchor has been deleted, and has left no placeholder. */
   fetchPage(anchor: Anchor): Promise<Page>;
   hasReplies(id: string): boolean;
+  /** Receives the loaded entries that a later page lacked. */
+  onVanished?(entries: Event[]): void;
 }
 
 export interface HistoryState {
@@ -58,8 +62,14 @@ export class History {
   #live: Event[] = [];
   /** The user's accepted messages that have not been delivered yet. */
   #acknowledged: Event[] = [];
+  /** Whether a page is due, even if no row on screen is unchecked. The list can be empty, for example. */
+  #isStale = false;
+  /** The IDs of the entries that no page has confirmed since invalidate was called. */
+  #unchecked = new Set<string>();
+  /** Whether live events were missed, so that the next one may not follow the last entry. */
+  #hasGap = false;
   /** The request in flight, with the events received since it was sent. */
-  #request?: { received: Event[] };
+  #request?: { received: Event[]; isOutdated: boolean };
   #retry = async () => {};
 
   constructor(
@@ -110,18 +120,20 @@ export class History {
   #replace(page: Page, opening: HistoryState["opening"]) {
     this.#page = page;
     this.#live = [];
+    this.#isStale = false;
     return { opening };
   }
 
   /**
    * Like open, for a window that has followed the live events while it was off screen. It shows the
-   * rows that it has at once, and makes a request only if they do not include the destination.
+   * rows that it has at once, and leaves the request to check if they include the destination.
    */
   async reopen(row?: string): Promise<void> {
     const { opening, hasNewer } = this.store.getState();
     if (opening) {
-      const isHeld = row ? this.rows.some(({ id }) => id === row) : !hasNewer;
+      const isHeld = row ? this.rows.some(({ id }) => id === row) : !hasNewer && !this.#hasGap;
       this.#request = undefined;
+      this.#markStale();
       this.#publish({
         opening: { serial: opening.serial + 1, row: isHeld ? row : undefined },
         error: undefined,
@@ -129,6 +141,89 @@ export class History {
       if (isHeld) return;
     }
     await this.open(row);
+  }
+
+  /** Makes check fetch the loaded rows again. They stay on screen meanwhile. */
+  invalidate() {
+    this.#markStale();
+    this.#publish();
+  }
+
+  #markStale() {
+    this.#isStale = true;
+    this.#unchecked = new Set(this.#entries().map(({ id }) => id));
+    if (this.#request) this.#request.isOutdated = true;
+  }
+
+  /** Records that live events were missed. The caller must invalidate the window once they flow again. */
+  interrupt() {
+    this.#hasGap = true;
+    if (this.#request) this.#request.isOutdated = true;
+  }
+
+  /** Fetches the page with the rows on screen, if they have been invalidated. */
+  async check(onScreen: string[]): Promise<void> {
+    const { opening, error } = this.store.getState();
+    if (!opening || error || this.#request) return;
+    const entries = this.#entries();
+    const due = entries.filter(({ id }) => this.#unchecked.has(id) && onScreen.includes(id));
+    if (!this.#isStale && due.length === 0) return;
+    const isNewest =
+      !this.#page.hasNewer && !this.#hasGap && without(due, entries.slice(-pageSize)).length === 0;
+    const middle = due[due.length >> 1] ?? entries[0];
+    await this.#refresh(!middle || (this.#isStale && isNewest) ? [] : entries.slice(entries.indexOf(middle)));
+  }
+
+  /**
+   * Fetches the page around the first anchor that still exists, or else the newest page. It skips ever more
+   * anchors, because an erasure can remove hundreds in a row.
+   */
+  async #refresh(anchors: Event[], step = 1): Promise<void> {
+    const [anchor] = anchors;
+    const tryNext = () => {
+      this.#drop(anchors.slice(0, 1));
+      return this.#refresh(anchors.slice(step), 2 * step);
+    };
+    this.#retry = () => this.#refresh(anchors, step);
+    await this.#load(
+      () => this.source.fetchPage({ around: anchor?.id }),
+      (page) => {
+        this.#unchecked.delete(anchor?.id ?? "");
+        this.#splice(page);
+        return {};
+      },
+      anchor && tryNext,
+    );
+  }
+
+  /** Replaces a page's part of the window. The entries on either side stay only if they join the page. */
+  #splice(page: Page) {
+    const held = this.#entries();
+    const indexOf = (entry?: Event) => held.findIndex(({ id }) => id === entry?.id);
+    const first = page.hasOlder ? indexOf(page.entries[0]) : -1;
+    const last = page.hasNewer ? indexOf(page.entries.at(-1)) : -1;
+    const older = first < 0 ? [] : without(held.slice(0, first), page.entries);
+    const newer = last < 0 ? [] : without(held.slice(last + 1), [...older, ...page.entries]);
+    // An unchanged row keeps its object, so that it is not drawn again.
+    const reuse = (entry: Event) =>
+      held.find(({ id, kind }) => id === entry.id && kind === entry.kind) ?? entry;
+    const entries = [...older, ...page.entries.map(reuse), ...newer];
+    this.source.onVanished?.(held.filter((entry) => !entries.includes(entry)));
+    this.#live = this.#live.filter((entry) => newer.includes(entry));
+    this.#page = {
+      root: page.root && (this.#page.root ?? page.root),
+      entries: without(entries, this.#live),
+      hasOlder: older.length > 0 ? this.#page.hasOlder : page.hasOlder,
+      hasNewer: newer.length > 0 && !this.#hasGap ? this.#page.hasNewer : page.hasNewer,
+    };
+    if (this.#page.hasNewer) this.#live = [];
+    this.#isStale = false;
+  }
+
+  #drop(entries: Event[]) {
+    this.#page = { ...this.#page, entries: without(this.#page.entries, entries) };
+    this.#live = without(this.#live, entries);
+    this.source.onVanished?.(entries);
   }
 
   loadOlder = () => this.#extend("before");
@@ -156,8 +251,7 @@ export class History {
       () => this.source.fetchPage({ [side]: anchor.id }),
       add,
       () => {
-        this.#page = { ...this.#page, entries: without(this.#page.entries, [anchor]) };
-        this.#live = without(this.#live, [anchor]);
+        this.#drop([anchor]);
         return this.#extend(side);
       },
     );
@@ -169,14 +263,17 @@ export class History {
     apply: (page: Page) => Partial<HistoryState>,
     onMissing?: () => Promise<void>,
   ) {
-    const request = { received: [] };
+    const request = { received: [], isOutdated: false };
     this.#request = request;
     try {
       const page = await fetch();
       if (this.#request !== request) return;
       this.#request = undefined;
       const changes = apply(page);
+      for (const { id } of page.entries) this.#unchecked.delete(id);
+      if (!page.hasNewer && !request.isOutdated) this.#hasGap = false;
       for (const event of request.received) this.#apply(event);
+      if (request.isOutdated) this.#markStale();
       this.#publish({ ...changes, error: undefined });
     } catch (error) {
       if (this.#request !== request) return;
@@ -188,10 +285,25 @@ export class History {
 
   /** Applies a live event of the channel. */
   receive(event: Event) {
-    if (!isRowOf(event, this.scope) && deletedBy(event).length === 0) return;
-    this.#request?.received.push(event);
-    this.#apply(event);
-    this.#publish();
+    if (isRowOf(event, this.scope) || deletedBy(event).length > 0) {
+      this.#request?.received.push(event);
+      this.#apply(event);
+      this.#publish();
+    }
+    if (this.#needsPage(event)) this.invalidate();
+  }
+
+  /** Reports whether only the relay can tell what an event does to the rows. */
+  #needsPage(event: Event): boolean {
+    if (isRow(event) && knownRoot(event)) return false;
+    // The unknown parent can be a reply in this thread. In that case, the event is not broadcast either.
+    if (isRow(event)) return this.scope.thread ? !isRowOf(event, this.scope) : isRowOf(event, this.scope);
+    const deleted = deletedBy(event);
+    return this.rows.some((row) =>
+      isPlaceholder(row)
+        ? row.id === summarizedBy(event) && !this.source.hasReplies(row.id)
+        : row.kind === Kind.MessageEdit && deleted.includes(tagValue(row, "e")),
+    );
   }
 
   /** Shows the user's message at the end until its place is known. */
@@ -206,7 +318,7 @@ export class History {
     if (!isRowOf(event, this.scope)) this.#remove(deletedBy(event));
     // The subscription was behind the page, so what it has delivered so far belongs before this row.
     else if (this.#page.entries.some(same)) this.#live = [];
-    else if (!this.#page.hasNewer && !this.#live.some(same)) this.#live.push(event);
+    else if (!this.#page.hasNewer && !this.#hasGap && !this.#live.some(same)) this.#live.push(event);
   }
 
   #remove(ids: string[]) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { History } from "./history";
-import { attach, cachedHistory, forgetHistories, maxCached, maxCachedMs } from "./messages";
+import { attach, cachedHistory, forgetHistories, maxCached } from "./messages";
 import { fakeEvent } from "./testing";
 
 /** Opens a channel, and returns the function that leaves it. */
@@ -15,13 +15,10 @@ async function visit(channel: string) {
 
 const isCached = (channel: string) => Boolean(cachedHistory({ channel }));
 
-test("the cache keeps the most recent histories for a limited time", async (t) => {
-  t.mock.timers.enable({ apis: ["setTimeout"] });
+test("the cache keeps the most recent histories", async () => {
   for (let i = 0; i <= maxCached; i++) (await visit(String(i)))();
   await visit("on screen");
   assert.deepEqual(["0", "1", String(maxCached)].map(isCached), [false, true, true]);
-  t.mock.timers.tick(maxCachedMs);
-  assert.ok(!isCached(String(maxCached)));
 });
 
 test("a channel that is lost while it is on screen is not cached", async () => {

@@ -5,11 +5,20 @@ import { create } from "zustand";
 import { useShallow } from "zustand/shallow";
 import { batch, chunks } from "../relay/batch";
 import { type Event, Kind, tagValue, threadSummaryKind } from "../relay/events";
-import type { ThreadSummary } from "../relay/schema";
 import { me } from "../relay/session";
 import { subscribe } from "../relay/socket";
 import type { History } from "./history";
-import { applyEvents, emptyTimeline, prune, rowKinds, type Scope, scopeKey, type Timeline } from "./timeline";
+import { knownRoot, rememberRoot } from "./threads";
+import {
+  applyEvents,
+  emptyTimeline,
+  prune,
+  rowKinds,
+  type Scope,
+  scopeKey,
+  summarizedBy,
+  type Timeline,
+} from "./timeline";
 
 export const typingTimeoutMs = 6000;
 
@@ -18,8 +27,6 @@ const maxChannelsPerSubscription = 2000;
 
 /** The number of channels and threads that stay loaded after they have left the screen. */
 export const maxCached = 12;
-/** The relay removes some messages without a live event, such as expired ones. */
-export const maxCachedMs = 3600_000;
 
 const liveKinds = [
   ...rowKinds,
@@ -39,20 +46,18 @@ const liveKinds = [
 
 interface Feed {
   timeline: Timeline;
-  /** Changes whenever events may have been missed, so that history is reloaded. 0 until subscribed. */
-  epoch: number;
+  subscribed: boolean;
   typing: Event[];
 }
 
-const emptyFeed: Feed = { timeline: emptyTimeline, epoch: 0, typing: [] };
+const emptyFeed: Feed = { timeline: emptyTimeline, subscribed: false, typing: [] };
 const useFeeds = create(() => new Map<string, Feed>());
 const histories = new Set<History>();
-/** The histories that are off screen, oldest first, with the timers that expire them. */
-const cached = new Map<History, ReturnType<typeof setTimeout>>();
+/** The histories that are off screen, oldest first. */
+const cached = new Set<History>();
 const eventListeners = new Set<(event: Event) => void>();
-const catchUpListeners = new Set<() => void>();
+const catchUpListeners = new Set<(isFirst: boolean) => void>();
 const watched = new Set<string>();
-let lastEpoch = 0;
 
 export const feedOf = (channel: string) => useFeeds.getState().get(channel) ?? emptyFeed;
 
@@ -68,44 +73,44 @@ function update(channels: string[], changes: Partial<Feed>) {
 
 const historiesOf = (channel: string) => [...histories].filter(({ scope }) => scope.channel === channel);
 
-/** Records the reactions, edits, summaries and deletions among events, if the channel is loaded. */
-export function addEvents(channel: string, events: Event[], summaries?: ThreadSummary[]) {
+/** Changes a channel's timeline, if the channel is loaded. */
+export function updateTimeline(channel: string, change: (timeline: Timeline) => Timeline) {
   const open = historiesOf(channel);
   if (open.length === 0) return;
-  const timeline = applyEvents(feedOf(channel).timeline, events, summaries);
+  const timeline = change(feedOf(channel).timeline);
   update([channel], { timeline: prune(timeline, () => open.flatMap((history) => history.rows)) });
-}
-
-function uncache(history: History) {
-  clearTimeout(cached.get(history));
-  cached.delete(history);
 }
 
 function drop(history: History) {
   const { channel } = history.scope;
-  uncache(history);
+  cached.delete(history);
   histories.delete(history);
   if (historiesOf(channel).length === 0) update([channel], { timeline: emptyTimeline });
 }
 
-/** Returns the history of a channel or thread that was on screen recently. It is up to date. */
+/** Returns the history of a channel or thread that was on screen recently. */
 export const cachedHistory = (scope: Scope) =>
-  [...cached.keys()].find((history) => scopeKey(history.scope) === scopeKey(scope));
+  [...cached].find((history) => scopeKey(history.scope) === scopeKey(scope));
 
 /** Delivers a channel's live events to history. The returned function moves it to the cache. */
 export function attach(history: History) {
   histories.add(history);
-  uncache(history);
+  cached.delete(history);
   const duplicate = cachedHistory(history.scope);
   if (duplicate) drop(duplicate);
-  [...cached.keys()].slice(0, -maxCached).forEach(drop);
+  [...cached].slice(0, -maxCached).forEach(drop);
   return () => {
     if (!histories.has(history) || !history.store.getState().opening) return drop(history);
-    cached.set(
-      history,
-      setTimeout(() => drop(history), maxCachedMs),
-    );
+    cached.add(history);
   };
+}
+
+/** Has the histories on screen fetched again. A cached one is invalidated when it is opened. */
+export function invalidateHistories() {
+  for (const history of [...histories].filter((history) => !cached.has(history))) {
+    history.invalidate();
+    if (history.store.getState().error) void history.retry();
+  }
 }
 
 /** Discards the messages of the channels that match, whether they are on screen or cached. */
@@ -137,7 +142,7 @@ export function onChannelEvent(listener: (event: Event) => void) {
 }
 
 /** Calls listener whenever a subscription has started, or has delivered what it missed. */
-export const onCaughtUp = (listener: () => void) => void catchUpListeners.add(listener);
+export const onCaughtUp = (listener: (isFirst: boolean) => void) => void catchUpListeners.add(listener);
 
 function setTyping(channel: string, keep: (event: Event) => boolean, ...added: Event[]) {
   const { typing } = feedOf(channel);
@@ -156,9 +161,12 @@ export function receiveTyping(event: Event) {
 function receive(event: Event) {
   const channel = tagValue(event, "h");
   setTyping(channel, ({ pubkey }) => pubkey !== event.pubkey);
+  if (rowKinds.includes(event.kind)) rememberRoot(event.id, knownRoot(event));
+  rememberRoot(summarizedBy(event), summarizedBy(event));
   // A reaction or deletion can omit its channel. Its target's ID is unique, so all channels can have it.
   const receivers = channel ? historiesOf(channel) : [...histories];
-  for (const id of new Set(receivers.map(({ scope }) => scope.channel))) addEvents(id, [event]);
+  for (const id of new Set(receivers.map(({ scope }) => scope.channel)))
+    updateTimeline(id, (timeline) => applyEvents(timeline, [event]));
   for (const history of receivers) {
     history.receive(event);
     if (cached.has(history)) history.trim(history.rows.at(-1)?.id ?? "");
@@ -167,22 +175,27 @@ function receive(event: Event) {
 }
 
 function follow(channels: string[], ...stored: Filter[]) {
-  const reset = () => {
-    forgetHistories((channel) => channels.includes(channel));
-    update(channels, emptyFeed);
+  let isFirst = true;
+  const interrupt = () => {
+    for (const history of histories) if (channels.includes(history.scope.channel)) history.interrupt();
   };
   subscribe({
     filters: [{ "#h": channels, kinds: liveKinds, limit: 0 }, ...stored],
     onEvent: receive,
-    onGap: reset,
-    onStart: () => update(channels, { epoch: ++lastEpoch }),
+    onGap: interrupt,
+    onStart: () => {
+      interrupt(); // a page that was fetched since the gap can lack events too
+      update(channels, { subscribed: true });
+    },
     onCaughtUp: () => {
-      for (const listener of catchUpListeners) listener();
+      for (const listener of catchUpListeners) listener(isFirst);
+      isFirst = false;
     },
     outlivesChannels: true,
     onRevoked: () => {
       for (const channel of channels) watched.delete(channel);
-      reset();
+      forgetHistories((channel) => channels.includes(channel));
+      update(channels, emptyFeed);
     },
   });
 }

@@ -13,11 +13,12 @@ import { create } from "zustand";
 import type { Claims } from "../relay/claims";
 import { isClockError } from "../relay/clock";
 import { codeOf, Rejection } from "../relay/errors";
-import { type Event, parseObject, tagValue, threadRoot } from "../relay/events";
+import { type Event, parseObject, tagValue } from "../relay/events";
 import { nonceTag } from "../relay/http";
 import { backoffMs } from "../relay/retry";
 import type { Code } from "../relay/schema";
 import type { Clock } from "../relay/timers";
+import { threadRoot } from "./threads";
 
 export const keyPrefix = "unsent:";
 /** Version 0.5.0 stored bare events under this prefix, and its open tabs would misread anything else. */

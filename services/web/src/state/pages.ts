@@ -1,5 +1,6 @@
 // Connects a History to the relay and to React.
 
+import { useDocumentVisibility } from "@mantine/hooks";
 import type { Filter } from "nostr-tools/filter";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
 import { useStore } from "zustand";
@@ -7,14 +8,14 @@ import { type Event, Kind, tagValue } from "../relay/events";
 import { api, isTransient, query } from "../relay/http";
 import { backoffMs } from "../relay/retry";
 import { me } from "../relay/session";
-import { type Anchor, History, type Page } from "./history";
-import { addEvents, attach, cachedHistory, feedOf, useFeed } from "./messages";
+import { type Anchor, History, type Page, pageSize } from "./history";
+import { attach, cachedHistory, feedOf, updateTimeline, useFeed } from "./messages";
 import { useOutbox } from "./outbox";
-import { lookUp } from "./people";
-import { isRowOf, maxHuddleSeconds, placeholder, rowKinds, type Scope } from "./timeline";
+import { lookUp, lookUpAgain } from "./people";
+import { parentOf, rememberRoot } from "./threads";
+import { applyPage, isRowOf, maxHuddleSeconds, placeholder, rowKinds, type Scope } from "./timeline";
 import { unreadIn, useUnreadLoaded, whenUnreadLoaded } from "./unread";
 
-const pageSize = 50;
 /** How far the clock of a huddle's starter can be ahead of the relay's. */
 const maxSkewSeconds = 900;
 
@@ -50,26 +51,29 @@ export async function fetchOutcomes(rows: Event[]): Promise<Event[]> {
 
 async function fetchPage({ channel, thread }: Scope, anchor: Anchor): Promise<Page> {
   const kinds = thread ? rowKinds : [...rowKinds, Kind.MessageEdit, Kind.SystemMessage];
+  const before = feedOf(channel).timeline;
   const { messages, placeholders, threads, related, has_older, has_newer } = await api("POST /api/history", {
     body: { channel, thread, kinds, limit: pageSize, ...anchor },
   });
   for (const { pubkey } of messages) lookUp(pubkey); // in one request, instead of one for each screenful
   const edits = messages.filter(({ kind }) => kind === Kind.MessageEdit);
-  addEvents(channel, [...related, ...(await fetchOutcomes(messages)), ...edits], threads);
+  const events = [...related, ...(await fetchOutcomes(messages)), ...edits];
   const entries: Event[] = [...messages];
   for (const { id, index, arrived_at } of placeholders) entries.splice(index, 0, placeholder(id, arrived_at));
-  return {
-    entries,
-    root: related.find(({ id }) => id === thread),
-    hasOlder: has_older,
-    hasNewer: has_newer,
-  };
+  for (const entry of entries) rememberRoot(entry.id, thread ?? parentOf(entry) ?? entry.id);
+  const root = related.find(({ id }) => id === thread);
+  const details = { rows: entries.concat(root ?? []), events, summaries: thread ? undefined : threads };
+  updateTimeline(channel, (timeline) => applyPage(timeline, before, details));
+  return { entries, root, hasOlder: has_older, hasNewer: has_newer };
 }
 
 function createHistory(scope: Scope) {
   return new History(scope, {
     fetchPage: (anchor) => fetchPage(scope, anchor),
     hasReplies: (id) => Boolean(feedOf(scope.channel).timeline.threads.get(id)?.replies),
+    onVanished: (entries) => {
+      for (const { pubkey } of entries) lookUpAgain(pubkey); // the author may have been erased
+    },
   });
 }
 
@@ -79,13 +83,12 @@ function createHistory(scope: Scope) {
  */
 export function useHistory(channel: string, thread?: string, target?: string) {
   // Pages are loaded after the subscription has started, so that no event falls between them.
-  const epoch = useFeed(channel, (feed) => feed.epoch);
+  const subscribed = useFeed(channel, (feed) => feed.subscribed);
   const unreadLoaded = useUnreadLoaded();
-  const subscribed = epoch > 0;
-  // A new epoch discards the old rows.
+  // Losing the subscription discards the old rows.
   const history = useMemo(
     () => cachedHistory({ channel, thread }) ?? createHistory({ channel, thread }),
-    [channel, thread, epoch],
+    [channel, thread, subscribed],
   );
   const opened = useRef<History>(undefined);
   const state = useStore(history.store);
@@ -104,12 +107,13 @@ export function useHistory(channel: string, thread?: string, target?: string) {
   }, [history, subscribed, unreadLoaded, target]);
   const failures = useRef(0);
   const { error } = state;
+  const visibility = useDocumentVisibility();
   useEffect(() => {
     failures.current = error ? failures.current + 1 : 0;
-    if (!error || !isTransient(error)) return;
+    if (!error || !isTransient(error) || visibility === "hidden") return;
     const timer = setTimeout(history.retry, backoffMs(failures.current, error));
     return () => clearTimeout(timer);
-  }, [history, error]);
+  }, [history, error, visibility]);
   useEffect(() => {
     if (!state.error && state.rows.length === 0)
       void (state.hasOlder ? history.loadOlder() : history.loadNewer());

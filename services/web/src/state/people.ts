@@ -37,7 +37,7 @@ const state: PeopleState = new PeopleState({
   },
 });
 
-export const { store: usePeople, confirmNames, isNamed, loadProfiles, lookUp } = state;
+export const { store: usePeople, confirmNames, isNamed, loadProfiles, lookUp, lookUpAgain } = state;
 
 export const isManager = (role?: string) => role === "owner" || role === "admin";
 

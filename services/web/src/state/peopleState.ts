@@ -157,6 +157,11 @@ export class PeopleState {
     this.#flushSoon();
   };
 
+  /** Repeats the lookup of a user, if there has been one. */
+  lookUpAgain = (pubkey: string) => {
+    if (this.#requested.delete(pubkey)) this.lookUp(pubkey);
+  };
+
   /** Loads the profiles of a page of people. The names in the page lack the marks of borrowed names. */
   loadProfiles = async (users: User[]) => {
     for (const { pubkey } of users) this.lookUp(pubkey);
@@ -223,7 +228,7 @@ export class PeopleState {
       // A replacement gives the new key the old key's right to its name.
       const renamed = event.kind === Kind.Metadata ? event.pubkey : tagValue(event, "replaced-by");
       const changed = changesRole(event) ? tagValue(event, "p") : renamed;
-      if (this.#requested.delete(changed)) this.lookUp(changed);
+      this.lookUpAgain(changed);
     }
     this.receive(events);
   }
@@ -241,6 +246,17 @@ export class PeopleState {
     this.store.setState({ profiles });
   }
 
+  /** Discards the profile events that a lookup did not find, unless they arrived after it began. */
+  #forgetProfiles(pubkeys: string[], before: People["profiles"]) {
+    const profiles = { ...this.store.getState().profiles };
+    for (const pubkey of pubkeys) {
+      const { event, shown } = profiles[pubkey] ?? {};
+      if (event && event === before[pubkey]?.event)
+        profiles[pubkey] = withName({ pubkey, name: unnamed(pubkey) }, shown);
+    }
+    this.store.setState({ profiles });
+  }
+
   #flush() {
     if (this.#queued.size === 0) return;
     const pubkeys = [...new Set([...this.#queued, ...this.#postponed.splice(0)])];
@@ -254,6 +270,7 @@ export class PeopleState {
   async #fetch(authors: string[]) {
     const { query, extraFilter, fetchNames, onLookedUp, me } = this.environment;
     const serial = ++this.#lastSerial;
+    const before = this.store.getState().profiles;
     const [events, names] = await Promise.all([
       query(
         { kinds: [Kind.Metadata], authors },
@@ -262,6 +279,11 @@ export class PeopleState {
       ),
       fetchNames(authors).catch(console.warn), // the profiles' own names are shown meanwhile
     ]);
+    const found = new Set(events.filter(({ kind }) => kind === Kind.Metadata).map(({ pubkey }) => pubkey));
+    this.#forgetProfiles(
+      authors.filter((pubkey) => !found.has(pubkey)),
+      before,
+    );
     this.receive(events);
     // The app looks up each person only once, so without a retry a guest would stay unmarked.
     if (names) this.#receiveNames(serial, authors, names);

@@ -2,11 +2,21 @@
 // involved. See services/docs/reference/read-state.md.
 
 import { createStore } from "zustand";
-import { type Event, Kind, tagValue, tagValues, threadRoot } from "../relay/events";
+import { type Event, Kind, tagValue, tagValues } from "../relay/events";
 import { isTransient } from "../relay/http";
 import type { UnreadSummary as Answer, Mark } from "../relay/schema";
 import { namesMyGroup } from "./groups";
-import { deletedBy, isEditFor, names, rowKinds, type Scope, scopeKey, scopeOf } from "./timeline";
+import { threadRoot } from "./threads";
+import {
+  deletedBy,
+  isEditFor,
+  names,
+  rowKinds,
+  type Scope,
+  scopeKey,
+  scopeOf,
+  summarizedBy,
+} from "./timeline";
 
 /** Unread messages are counted up to this number. */
 export const maxUnread = 100;
@@ -85,6 +95,8 @@ export class ReadState {
   #covered = new Set<string>();
   /** The roots of the threads whose replies count, including those that have none yet. */
   #following = new Set<string>();
+  /** The threads that have had a live reply since their last summary. */
+  #replied = new Set<string>();
   /** Unsaved marks. The first #sending of them are in flight. */
   #marks: Mark[] = [];
   #sending = 0;
@@ -97,9 +109,11 @@ export class ReadState {
   receive(event: Event): Arrival | undefined {
     const scope = scopeOf(event);
     if (deletedBy(event).length > 0) this.#recount(scope.channel);
+    if (summarizedBy(event)) this.#receiveSummary(scope.channel, summarizedBy(event));
     const edited = isEditFor(event, this.environment.me());
     if (!(edited || rowKinds.includes(event.kind)) || this.#arrivals.some(({ id }) => id === event.id))
       return;
+    remember(this.#replied, threadRoot(event) ?? "");
     const wrote = event.pubkey === this.environment.me();
     const own =
       wrote ||
@@ -117,6 +131,13 @@ export class ReadState {
     if (this.#arrivals.length > maxArrivals) this.refresh();
     this.#publish();
     return arrival.counts ? arrival : undefined;
+  }
+
+  /** A summary that no reply explains follows a deletion, or a reply that was taken for another thread's. */
+  #receiveSummary(channel: string, root: string) {
+    if (this.#replied.delete(root)) return;
+    const last = this.#arrivals.findLast((arrival) => arrival.channel === channel);
+    if (this.follows(root) || (last?.thread && last.counts)) this.refresh([channel]);
   }
 
   follows = (root: string) => this.#following.has(root);
@@ -250,7 +271,8 @@ export class ReadState {
       for (const arrival of this.#arrivals) arrival.counts ||= arrival.thread === root && !arrival.own;
     }
     for (const mark of this.#marks) this.#applyFollow(mark); // the answer does not have them yet
-    this.store.setState({ threads: [...following, ...others].filter(this.follows) });
+    const answered = others.filter((root) => !unanswered.includes(root));
+    this.store.setState({ threads: [...following, ...answered].filter(this.follows) });
   }
 
   #saved(mark: Mark) {

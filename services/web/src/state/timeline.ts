@@ -9,11 +9,11 @@ import {
   parseObject,
   tagValue,
   tagValues,
-  threadRoot,
   threadSummaryKind,
 } from "../relay/events";
 import type { ThreadSummary } from "../relay/schema";
 import { me } from "../relay/session";
+import { parentOf, threadRoot } from "./threads";
 
 /** Kinds that are always shown as rows, and that count as unread. */
 export const rowKinds = [...messageKinds, Kind.ApprovalRequested, Kind.HuddleStarted];
@@ -68,8 +68,9 @@ function merge(a: Event[], b: Event[]): Event[] {
   return [...a, ...b].sort(oldestFirst).filter((event, i, all) => event.id !== all[i - 1]?.id);
 }
 
-/** Reports whether a row belongs in the channel's main view. */
-export const isTopLevel = (row: Event) => !threadRoot(row) || tagValue(row, "broadcast") === "1";
+/** Reports whether a row belongs in the channel's main view. Only a direct reply can be broadcast. */
+export const isTopLevel = (row: Event) =>
+  !parentOf(row) || (tagValue(row, "broadcast") === "1" && parentOf(row) === threadRoot(row));
 
 /** Returns the scope in which a row counts as unread. */
 export const scopeOf = (row: Event): Scope => ({
@@ -122,9 +123,12 @@ export function deletedBy(event: Event): string[] {
   return type === "message_deleted" && id ? [id] : [];
 }
 
+/** Returns the root of the thread that an event summarizes, or "". A pin list has the same kind but no h tag. */
+export const summarizedBy = (event: Event) =>
+  event.kind === threadSummaryKind && tagValue(event, "h") ? tagValue(event, "e") : "";
+
 function liveSummary(event: Event): ThreadSummary[] {
-  // A pin list has the same kind but no h tag.
-  if (event.kind !== threadSummaryKind || !tagValue(event, "h")) return [];
+  if (!summarizedBy(event)) return [];
   const content = parseObject<ThreadSummary & { descendant_count: number }>(event.content);
   const { descendant_count: replies = 0, last_reply_at = 0, participants = [] } = content;
   return [{ root: tagValue(event, "e"), replies, last_reply_at, participants, version: event.created_at }];
@@ -144,6 +148,32 @@ export function applyEvents(timeline: Timeline, events: Event[], summaries: Thre
     if (summary.version > (threads.get(summary.root)?.version ?? -1)) threads.set(summary.root, summary);
   }
   return { annotations, deleted, threads };
+}
+
+/** All that a page says about its rows. */
+export interface PageDetails {
+  rows: Event[];
+  events: Event[];
+  /** A thread's page has none. */
+  summaries?: ThreadSummary[];
+}
+
+/**
+ * Replaces what a timeline has about a page's rows. before is the timeline at the time of the request.
+ * Whatever has arrived since can be newer than the page, so it stays.
+ */
+export function applyPage(timeline: Timeline, before: Timeline, page: PageDetails): Timeline {
+  const current = new Set(page.events.map(({ id }) => id));
+  const annotations = new Map(timeline.annotations);
+  const threads = new Map(timeline.threads);
+  for (const { id } of page.rows) {
+    const earlier = new Set(before.annotations.get(id));
+    const kept = annotations.get(id)?.filter((event) => current.has(event.id) || !earlier.has(event));
+    if (kept) annotations.set(id, kept);
+    if (page.summaries && threads.get(id) === before.threads.get(id)) threads.delete(id);
+  }
+  const deleted = new Set([...timeline.deleted].filter((id) => !current.has(id) || !before.deleted.has(id)));
+  return applyEvents({ annotations, deleted, threads }, page.events, page.summaries);
 }
 
 /** The number of annotated and deleted events that a timeline keeps besides those of its rows. */

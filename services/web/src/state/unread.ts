@@ -34,6 +34,10 @@ const held = new Set<string>();
 
 export const unreadIn = (scope: Scope) => readState.store.getState().scopes.get(scopeKey(scope));
 
+/** Returns the scope in which a message is an unread mention. The relay can have corrected its thread. */
+export const unreadMentioning = (id: string) =>
+  [...readState.store.getState().scopes.values()].find(({ mentionIds }) => mentionIds.includes(id));
+
 /** Selects from the scopes that have unread messages. Results are compared shallowly. */
 export const useUnreadScopes = <T>(select: (scopes: Unread[]) => T) =>
   useStore(

@@ -1,10 +1,11 @@
 import "./sidebar.css";
 import { Burger, Drawer, Group, Stack, Text, Title, VisuallyHidden } from "@mantine/core";
-import { useDocumentTitle, useMediaQuery } from "@mantine/hooks";
+import { useDocumentTitle, useMediaQuery, useWindowEvent } from "@mantine/hooks";
 import { createContext, type PropsWithChildren, type ReactNode, use, useState } from "react";
 import { Link, useLocation, useRoute } from "wouter";
 import { titlePrefix, useAttention } from "./attention";
 import { Boundary } from "./Boundary";
+import { focusRegion } from "./focus";
 import { formatCount } from "./format";
 import logo from "./logo.svg";
 import { useBackToClose } from "./useBackToClose";
@@ -32,6 +33,11 @@ export function Shell({ title, action, navigation, footer, notices, children }: 
   const dismiss = () => setDrawer("dismissed");
   useBackToClose(drawer === "open" && !wide, dismiss);
   const [screen] = useLocation();
+  useWindowEvent("keydown", (event) => {
+    if (event.key !== "F6") return;
+    event.preventDefault();
+    focusRegion(event.shiftKey);
+  });
   const sidebar = (
     <nav className="sidebar">
       <div className="pane-header">

@@ -5,6 +5,9 @@ export const styleNonce = document.querySelector<HTMLElement>("meta[property=csp
 
 const closeButtonProps = { "aria-label": "Close" };
 
+/** In a short window, a dropdown covers its button instead of leaving the screen. */
+export const middlewares = { shift: { crossAxis: true, limiter: undefined } };
+
 export const theme = createTheme({
   fontFamily: '"Inter Variable", system-ui, sans-serif',
   primaryColor: "yellow",
@@ -32,7 +35,15 @@ export const theme = createTheme({
     ActionIcon: { defaultProps: { variant: "subtle", color: "gray" } },
     Checkbox: { defaultProps: { radius: "sm" } },
     InputWrapper: { styles: { label: { marginBottom: 4 }, required: { display: "none" } } },
-    Menu: { defaultProps: { shadow: "md", position: "bottom-end", withInitialFocusPlaceholder: false } },
+    Menu: {
+      defaultProps: {
+        shadow: "md",
+        position: "bottom-end",
+        middlewares,
+        withInitialFocusPlaceholder: false,
+        returnFocus: false, // keepFocus does that, unless the chosen item has moved the focus
+      },
+    },
     Modal: {
       defaultProps: { closeButtonProps, padding: "lg", radius: "lg" },
       styles: { title: { fontWeight: 650 } },

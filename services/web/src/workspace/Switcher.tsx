@@ -9,6 +9,7 @@ import { attentionIn, useAttentionScopes } from "../state/attention";
 import { type Channel, channelPath, useChannelSearch, useChannels } from "../state/channels";
 import { markedName, profileOf, useDirectory, useIsGuest, useProfiles } from "../state/people";
 import { showError } from "../ui/actions";
+import { reveal } from "../ui/layout";
 import { matchNames } from "../ui/match";
 import { Avatar, StandingBadge } from "../ui/people";
 
@@ -112,6 +113,7 @@ export function Switcher() {
             id={listId + index}
             type="button"
             role="option"
+            ref={index === selected ? reveal : undefined}
             tabIndex={-1}
             aria-selected={index === selected}
             onClick={() => choose(option)}

@@ -10,6 +10,7 @@ import { LostKeyButton, NamesakeNotice } from "../account/LostKey";
 import { ChannelView } from "../chat/ChannelView";
 import { UnsentNotice } from "../chat/Delivery";
 import { Permalink } from "../chat/Permalink";
+import { Speech } from "../chat/speech";
 import { HuddleBar } from "../huddle";
 import { Alerts, queueAlert } from "../inbox/Alerts";
 import { syncNotifications } from "../notifications";
@@ -28,6 +29,7 @@ import { channelRoute } from "../state/links";
 import { forgetHistories } from "../state/messages";
 import { syncOutbox } from "../state/outbox";
 import { syncPeople, useMyRole, usePeople } from "../state/people";
+import { keepFresh } from "../state/refresh";
 import { syncSaved } from "../state/saved";
 import { eraseChannelIds } from "../state/savedChannels";
 import { eraseProfiles } from "../state/savedProfiles";
@@ -73,6 +75,7 @@ function start(relayKey: string) {
   syncUnread(queueAlert);
   syncSaved(announceReminder);
   syncOutbox();
+  keepFresh();
   syncNotifications();
   watchForUpdates();
   onOnline(() => void fillProfile().catch(console.warn));
@@ -118,6 +121,7 @@ function Screens({ channels }: { channels: Channel[] }) {
         <>
           <Boundary fallback={null}>
             <Alerts />
+            <Speech />
           </Boundary>
           <Boundary fallback={null}>
             <ConnectionNotice />

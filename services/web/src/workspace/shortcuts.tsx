@@ -19,6 +19,7 @@ const shortcuts = {
   "Search messages": "Mod+Shift+F",
   "Previous or next channel": "Alt+↑ Alt+↓",
   "Previous or next unread channel": "Alt+Shift+↑ Alt+Shift+↓",
+  "Next or previous region of the screen": "F6 Shift+F6",
   "Move within a sidebar list or between messages": "↑ ↓",
   "Go from the message box to the messages": "Shift+Tab",
   "Go to a message's links and actions": "Enter",

@@ -1,0 +1,331 @@
+// An open tab shows what a fresh one shows. SEEDS=20 tries more random histories.
+
+import { expect, type Page, type Route } from "@playwright/test";
+import fc from "fast-check";
+import type { Client } from "../demo/client";
+import { Kind, now } from "../src/relay/events";
+import { replica, run } from "./cluster";
+import { button, composer, link, message, openAs, say, test } from "./fixtures";
+
+const h = "general";
+const replyTo = (parent: string) => ({ h, e: [parent, "", "reply"] });
+const pane = (page: Page, name: string) => page.getByRole("region", { name, exact: true });
+const returnTo = (page: Page) => page.evaluate(() => dispatchEvent(new Event("focus")));
+
+function operate({ origin }: Client, command: string[], ...args: string[]) {
+  run(
+    "bin/apiary",
+    "community",
+    ...command,
+    new URL(origin).hostname,
+    ...args,
+    "--ingest",
+    replica("ingest").address,
+  );
+}
+const erase = (person: Client) => operate(person, ["erase"], person.pubkey, "--yes");
+const restore = (owner: Client, id: string) => operate(owner, ["trash", "restore"], "message", id);
+
+async function whileOffline(page: Page, action: () => Promise<unknown>) {
+  await page.context().setOffline(true);
+  await expect(page.getByText("Reconnecting")).toBeVisible();
+  await action();
+  await page.context().setOffline(false);
+  await expect(page.getByText(/Reconnecting|Catching up/)).toBeHidden();
+}
+
+test.beforeEach(async ({ owner }) => {
+  await owner.publish(Kind.Metadata, {}, JSON.stringify({ name: "Maya" }));
+  for (const name of [h, "sales"]) await owner.publish(Kind.CreateChannel, { h: name, name });
+});
+
+test("a reconnect shows missed replies, and keeps what is newer than its page", async ({
+  owner,
+  newPage,
+}) => {
+  const sam = await owner.addMember("Sam");
+  const e = await sam.publish(Kind.Chat, { h }, "question");
+  const page = await openAs(await newPage(), owner);
+  const row = await message(page, "question").elementHandle();
+  const held: (() => Promise<void>)[] = [];
+  const hold = async (route: Route) => {
+    const json = await owner.post("/api/history", route.request().postDataJSON());
+    held.push(() => route.fulfill({ json }));
+  };
+  await page.route("**/api/history", hold);
+  await whileOffline(page, async () => {
+    await sam.publish(Kind.Chat, replyTo(e), "answer");
+    await say(page, "unsent");
+    await composer(page).fill("draft");
+  });
+  await expect.poll(() => held.length).toBe(1);
+  await expect(page.getByText("Sending…")).toBeHidden();
+  await sam.publish(Kind.Reaction, { h, e }, "🎉");
+  await sam.publish(Kind.Chat, { h }, "later");
+  await expect(message(page, "later")).toBeVisible();
+  await held[0]?.();
+  await expect(message(page, "question")).toContainText(/🎉 1.*1 reply/);
+  await expect(page.locator(".message .markdown")).toHaveText(["question", "unsent", "later"]);
+  await expect(composer(page)).toHaveValue("draft");
+  expect(await row?.evaluate((article) => article.isConnected)).toBe(true);
+});
+
+test("returning to the window removes an erased person", async ({ owner, newPage }) => {
+  const sam = await owner.addMember("Sam");
+  await owner.publish(Kind.PutUser, { h, p: sam.pubkey });
+  const q = await sam.publish(Kind.Chat, { h }, "personal");
+  const e = await owner.publish(Kind.Chat, { h, q }, "quoting");
+  await sam.publish(Kind.Reaction, { h, e }, "🎉");
+  await sam.publish(Kind.Chat, replyTo(e), "answer");
+  const page = await openAs(await newPage(), owner);
+  await expect(message(page, "quoting")).toContainText(/Sam.*personal.*🎉.*1 reply/);
+  erase(sam);
+  await returnTo(page);
+  await expect(page.getByRole("log")).not.toContainText(/Sam|personal|🎉|reply/);
+  await expect.poll(() => page.evaluate(() => localStorage.getItem("profiles"))).not.toContain("Sam");
+});
+
+test("a deleted message takes the notice of its edit along", async ({ owner, newPage }) => {
+  const sam = await owner.addMember("Sam");
+  const e = await sam.publish(Kind.Chat, { h }, "first");
+  await sam.publish(Kind.MessageEdit, { h, e, p: owner.pubkey }, "@Maya regretted");
+  const page = await openAs(await newPage(), owner);
+  await expect(link(page, "an edited message")).toBeVisible();
+  await sam.publish(Kind.Deletion, { h, e });
+  await expect(page.getByText("No messages yet")).toBeVisible();
+});
+
+test("opening a channel again shows a restored message", async ({ owner, newPage }) => {
+  const e = await (await owner.addMember("Sam")).publish(Kind.Chat, { h }, "harmless");
+  const page = await openAs(await newPage(), owner);
+  await expect(message(page, "harmless")).toBeVisible();
+  await owner.publish(Kind.DeleteEvent, { h, e });
+  await expect(message(page, "harmless")).toBeHidden();
+  await link(page, "sales").click();
+  restore(owner, e);
+  await link(page, h).click();
+  await expect(message(page, "harmless")).toBeVisible();
+});
+
+test("a thread leaves the inbox with its only reply", async ({ owner, newPage }) => {
+  const sam = await owner.addMember("Sam");
+  const e = await sam.publish(
+    Kind.Chat,
+    replyTo(await owner.publish(Kind.Chat, { h }, "question")),
+    "answer",
+  );
+  const page = await openAs(await newPage(), owner);
+  await link(page, "Inbox").click();
+  await button(page, "Mark as read").click();
+  await expect(pane(page, "Followed threads")).toContainText("question");
+  await sam.publish(Kind.Deletion, { h, e });
+  await expect(page.getByText("You are all caught up")).toBeVisible();
+});
+
+test("the reader's place outlasts changes above it, and a long absence", async ({ owner, newPage }) => {
+  const sam = await owner.addMember("Sam");
+  const ids: string[] = [];
+  for (let n = 0; n < 120; n++)
+    ids.push(await (n % 2 ? sam : owner).publish(Kind.Chat, { h }, `note ${n}.${"\nmore".repeat(n % 3)}`));
+  const removed = [ids[45] as string, ids[63] as string];
+  for (const e of removed) await owner.publish(Kind.DeleteEvent, { h, e });
+  await owner.post("/api/read", { marks: [{ channel: h }] });
+  const page = await newPage();
+  await page.clock.install();
+  await openAs(page, owner);
+  await page.goto(`${owner.origin}/#/m/${ids[60]}`);
+  const row = message(page, "note 60.");
+  await expect(button(page, "Jump to latest")).toBeVisible();
+  await row.hover(); // waits until it is at rest
+  const top = async () => (await row.boundingBox())?.y ?? 0;
+  const before = await top();
+  const element = await row.elementHandle();
+  await whileOffline(page, async () => {
+    for (const id of removed) restore(owner, id);
+    await page.clock.fastForward("20:00");
+  });
+  await expect(message(page, "note 63.")).toBeVisible();
+  await expect.poll(top).toBeCloseTo(before, -1);
+  expect(await element?.evaluate((article) => article.isConnected)).toBe(true);
+});
+
+test("only a visible tab fetches, and switching windows costs one page a minute", async ({
+  owner,
+  newPage,
+}) => {
+  const page = await newPage();
+  await page.clock.install();
+  let pages = 0;
+  page.on("request", (request) => (pages += Number(request.url().endsWith("/api/history"))));
+  const setVisibility = (value: string) =>
+    page.evaluate((value) => {
+      Object.defineProperty(document, "visibilityState", { value, configurable: true });
+      document.dispatchEvent(new Event("visibilitychange"));
+    }, value);
+  let posted = 0;
+  const expectPages = async (count: number) => {
+    await expect.poll(() => pages).toBe(count);
+    await owner.publish(Kind.Chat, { h }, `note ${++posted}.`);
+    await expect(message(page, `note ${posted}.`)).toBeVisible();
+    expect(pages).toBe(count);
+  };
+  await openAs(page, owner);
+  await expectPages(1);
+  await setVisibility("hidden");
+  await whileOffline(page, async () => {});
+  await expectPages(1);
+  await setVisibility("visible");
+  await expectPages(2);
+  for (let i = 0; i < 5; i++) {
+    await page.clock.fastForward(1000);
+    await returnTo(page);
+  }
+  await expectPages(2);
+  await page.clock.fastForward("01:00");
+  await expectPages(3);
+});
+
+test("a reply appears live in its thread, whatever its tags", async ({ owner, newPage }) => {
+  const sam = await owner.addMember("Sam");
+  const root = await owner.publish(Kind.Chat, { h }, "question");
+  const unloaded = await owner.publish(Kind.Chat, replyTo(root), "oldest");
+  let parent = "";
+  for (let n = 0; n < 60; n++)
+    parent = await owner.publish(Kind.Chat, replyTo(root), `filler ${n}\nand\nmore`);
+  const page = await openAs(await newPage(), owner);
+  await link(page, "61 replies").click();
+  await expect(message(page, "filler 59")).toBeVisible();
+  const answer = async (text: string, to: string, ...tags: string[][]) => {
+    const event = sam.sign(Kind.Chat, [["h", h], ["e", to, "", "reply"], ...tags], text);
+    await sam.post("/events", event);
+    await expect(message(pane(page, "Thread"), text)).toBeVisible();
+    await expect(page.locator("#announcements")).toContainText(`Sam: ${text}`);
+    return event.id;
+  };
+  const deep = await answer("to a live reply", await answer("to a loaded reply", parent));
+  await answer("with a root", parent, ["e", root, "", "root"]);
+  await answer("with a zero root", parent, ["e", "0".repeat(64), "", "root"]);
+  await answer("too deep to broadcast", parent, ["e", root, "", "root"], ["broadcast", "1"]);
+  await answer("to an unloaded reply", unloaded, ["broadcast", "1"]);
+  await answer("for everyone", root, ["broadcast", "1"]);
+  await expect(pane(page, "Channel").locator(".markdown")).toHaveText(["question", "for everyone"]);
+
+  const fresh = await openAs(await newPage(), owner);
+  await fresh.goto(`${owner.origin}/#/m/${deep}`);
+  await expect(pane(fresh, "Thread").locator("[aria-current]")).toContainText("to a live reply");
+});
+
+/** Returns the actions of other people on a channel. Each takes a random number, and can be refused. */
+function randomActions(owner: Client, people: Client[], root: string) {
+  const messages = [{ id: root, author: people[0] as Client }];
+  const annotations: typeof messages = [];
+  const removed: string[] = [];
+  const pick = <T>(items: T[], n: number) => items[n % items.length] as T;
+  const start = now();
+  const write = async (n: number, tags: Parameters<Client["publish"]>[1]) => {
+    const author = pick(people, n >> 8);
+    messages.push({ author, id: await author.publish(Kind.Chat, tags, `text ${n}`) });
+  };
+  const annotate = async (author: Client, kind: number, tags: Record<string, string>, text: string) =>
+    annotations.push({
+      author,
+      id: await author.publish(kind, { h, ...tags }, text, start + annotations.length),
+    });
+  return {
+    post: (n: number) => write(n, { h }),
+    answer: (n: number) => write(n, replyTo(root)),
+    reply: (n: number) => write(n, { ...replyTo(pick(messages, n).id), broadcast: String((n >> 4) % 3) }),
+    react: (n: number) =>
+      annotate(pick(people, n >> 8), Kind.Reaction, { e: pick(messages, n).id }, pick(["👍", "🎉"], n >> 4)),
+    edit(n: number) {
+      const { id, author } = pick(messages, n);
+      return annotate(
+        author,
+        Kind.MessageEdit,
+        { e: id, p: pick([owner, author], n >> 4).pubkey },
+        `edit ${n}`,
+      );
+    },
+    delete(n: number) {
+      const { id, author } = pick([...messages, ...annotations], n);
+      return author.publish(Kind.Deletion, { h, e: id });
+    },
+    async remove(n: number) {
+      await owner.publish(Kind.DeleteEvent, { h, e: pick(messages, n).id });
+      removed.push(pick(messages, n).id);
+    },
+    async restore() {
+      for (const id of removed.splice(-1)) restore(owner, id);
+    },
+    async erase(n: number) {
+      for (const person of people.splice(n % people.length, 1)) erase(person);
+    },
+  };
+}
+
+/** Returns what each row of each list says. Headers are left out, because they depend on what was unread. */
+const contentOf = (page: Page) =>
+  page
+    .locator("[data-row]")
+    .evaluateAll((rows) =>
+      rows.map((row) =>
+        [
+          row.closest("section")?.ariaLabel,
+          row.querySelector("article")?.ariaLabel,
+          ...[...row.querySelectorAll(".markdown, .sentence, .edited, .reaction, .thread-link")].map(
+            (part) => part.textContent,
+          ),
+        ].join(" | "),
+      ),
+    );
+
+for (let seed = 1; seed <= Number(process.env.SEEDS ?? 1); seed++) {
+  test(`after random actions, an open tab equals a fresh one (seed ${seed})`, async ({ owner, newPage }) => {
+    const people = await Promise.all(["Sam", "Kim", "Lee"].map((name) => owner.addMember(name)));
+    await owner.publish(Kind.Chat, { h }, "welcome");
+    const root = await (people[0] as Client).publish(Kind.Chat, { h }, "question");
+    await owner.publish(Kind.Chat, replyTo(root), "following");
+    const open = async () => {
+      const page = await openAs(await newPage({ viewport: { width: 1200, height: 2400 } }), owner);
+      await page.goto(`${owner.origin}/#/channels/${h}/${root}`);
+      for (const text of ["welcome", "following"]) await expect(message(page, text)).toBeVisible();
+      return page;
+    };
+    const actions = randomActions(owner, people, root);
+    const numbers = fc.sample(fc.noBias(fc.nat()), { seed, numRuns: 200 });
+    const random = () => numbers.pop() as number;
+    const usual = [
+      "post",
+      "post",
+      "answer",
+      "reply",
+      "reply",
+      "react",
+      "react",
+      "edit",
+      "delete",
+      "remove",
+    ] as const;
+    const act = async (...last: (keyof typeof actions)[]) => {
+      const names = Array.from({ length: 12 }, () => usual[random() % usual.length] ?? "post");
+      for (const name of [...names, ...last])
+        await actions[name](random()).catch((error) =>
+          expect(String(error)).toMatch(/invalid:|blocked:|banned|not found|trash/),
+        );
+    };
+    const page = await open();
+    const compare = async () => {
+      const fresh = await open();
+      await expect(async () => expect(await contentOf(page)).toEqual(await contentOf(fresh))).toPass({
+        timeout: 30_000,
+      });
+      await fresh.close();
+    };
+    await act("remove");
+    await whileOffline(page, () => act("restore", seed % 2 ? "erase" : "remove"));
+    await compare();
+    await act("restore", seed % 2 ? "remove" : "erase");
+    await returnTo(page);
+    await compare();
+  });
+}
