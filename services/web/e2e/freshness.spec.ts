@@ -78,7 +78,7 @@ test("returning to the window removes an erased person", async ({ owner, newPage
   await sam.publish(Kind.Reaction, { h, e }, "🎉");
   await sam.publish(Kind.Chat, replyTo(e), "answer");
   const page = await openAs(await newPage(), owner);
-  await expect(message(page, "quoting")).toContainText(/Sam.*personal.*🎉.*1 reply/);
+  await expect(message(page, "quoting")).toContainText(/Sam.*personal.*🎉.*1 reply/s);
   erase(sam);
   await returnTo(page);
   await expect(page.getByRole("log")).not.toContainText(/Sam|personal|🎉|reply/);

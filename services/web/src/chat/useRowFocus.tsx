@@ -87,23 +87,27 @@ export function useRowFocus(
     return () => cancelAnimationFrame(frame);
   });
 
+  /** The row that has replaced the current one. It can be hidden until the virtualizer has placed it. */
+  const successor = useRef("");
   // This runs before keepFocus, which sends a lost focus to the edge of the list.
   const previous = useRef({ rows, openThread: landmarks.openThread });
   useLayoutEffect(() => {
     const before = previous.current;
-    previous.current = { rows, openThread: landmarks.openThread };
+    previous.current = { rows: index < 0 ? before.rows : rows, openThread: landmarks.openThread };
     const root = landmarks.openThread ? -1 : rows.findIndex(({ id }) => id === before.openThread);
     if (root >= 0) {
       const pending = document.activeElement === document.body && usesKeyboard();
       if (pending) virtualizer.current?.scrollToIndex(root, { align: "nearest" });
       setCurrent({ id: before.openThread ?? "", pending });
     } else if (current.id && index < 0) {
-      setCurrent({ ...current, id: successorOf(current.id, before.rows, rows) });
+      successor.current = successorOf(current.id, before.rows, rows);
+      setCurrent({ ...current, id: successor.current });
     }
   });
 
   const enter = ({ relatedTarget }: FocusEvent) => {
     if (!scroller.current || scroller.current.contains(relatedTarget) || current.pending) return;
+    if (successor.current && !relatedTarget) return setCurrent({ id: successor.current, pending: true });
     const onScreen = rowsOnScreen(scroller.current);
     const id = onScreen.includes(current.id) ? current.id : onScreen.at(-1);
     if (id) return articleOf(id)?.focus({ preventScroll: true });
@@ -120,7 +124,9 @@ export function useRowFocus(
 
   const onFocus = ({ target }: FocusEvent) => {
     const id = target.closest<HTMLElement>("[data-row]")?.dataset.row;
-    if (id) setCurrent({ id, pending: false });
+    if (!id) return;
+    successor.current = "";
+    setCurrent({ id, pending: false });
   };
 
   const onKeyDown = (event: KeyboardEvent) => {
