@@ -13,7 +13,8 @@ import { formatNumber, plural } from "../ui/format";
 import { Page } from "../ui/layout";
 import { matchNames } from "../ui/match";
 import { NameFilter } from "../ui/NameFilter";
-import { PeopleField, Person, peopleTags } from "../ui/people";
+import { PeopleField } from "../ui/PersonSelect";
+import { Person, peopleTags } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
 import { openProvisioning } from "./Provisioning";
 

@@ -5,7 +5,7 @@ import { api, reload } from "../relay/http";
 import type { Agent } from "../relay/schema";
 import { changeChannel, useChannels } from "../state/channels";
 import { type Fields, openForm } from "../ui/actions";
-import { PeopleField } from "../ui/people";
+import { PeopleField } from "../ui/PersonSelect";
 
 /** Receives an agent with its runner credential, which the relay returns only once. */
 export type OnToken = (agent: Agent) => void;

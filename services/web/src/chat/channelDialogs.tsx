@@ -1,14 +1,19 @@
 import { Checkbox, TextInput } from "@mantine/core";
 import { navigate } from "wouter/use-hash-location";
 import { Kind } from "../relay/events";
+import { script } from "../relay/scripts";
 import { me } from "../relay/session";
 import { type Channel, changeChannel, channelPath } from "../state/channels";
 import { searchPath } from "../state/links";
 import { hasOtherOwner, membersOf, useMembers } from "../state/members";
 import { profileOf } from "../state/people";
 import { openForm } from "../ui/actions";
-import { PersonSelect } from "../ui/PersonSelect";
-import { PeopleField, peopleTags } from "../ui/people";
+import { lazyComponent } from "../ui/lazy";
+import { peopleTags } from "../ui/people";
+
+const loadFields = script(() => import("../ui/PersonSelect"), "PersonSelect");
+const PeopleField = lazyComponent(async () => (await loadFields()).PeopleField);
+const PersonSelect = lazyComponent(async () => (await loadFields()).PersonSelect);
 
 /** Has the relay refuse a name that another channel has, if the user can see that channel. */
 const nameTags = (name: string) => [["name", name], ["unique_name"]];
@@ -64,7 +69,7 @@ export function searchIn({ id, name, type, peers }: Channel, text = "") {
 export function openNewConversation() {
   openForm({
     title: "New direct message",
-    body: <PeopleField exclude={[]} />,
+    body: <PeopleField autoFocus exclude={[]} />,
     submit: "Start",
     onSubmit: async (field) =>
       navigate(channelPath(await changeChannel(Kind.OpenConversation, ...peopleTags(field("people"))))),
@@ -181,7 +186,7 @@ export function confirmDeleteChannel(channel: Channel) {
 
 /** A large channel's later members are offered too. Adding a member again changes nothing. */
 function NewMembersField({ channel }: { channel: string }) {
-  return <PeopleField exclude={useMembers(channel).data?.map(({ pubkey }) => pubkey)} />;
+  return <PeopleField autoFocus exclude={useMembers(channel).data?.map(({ pubkey }) => pubkey)} />;
 }
 
 export function openAddPeople(channel: Channel) {

@@ -1,6 +1,7 @@
-import { Select, type SelectProps } from "@mantine/core";
+import { MultiSelect, Select, type SelectProps } from "@mantine/core";
 import { useState } from "react";
 import type { User } from "../relay/schema";
+import { me } from "../relay/session";
 import type { Source } from "../state/lists";
 import { tellApart } from "../state/namesakes";
 import { everybody, markedName, type Profile, useProfiles, useUsers } from "../state/people";
@@ -9,7 +10,7 @@ import { matchNames } from "./match";
 const maxOptions = 20;
 
 /** Returns the options of a field that searches for people. Those who are picked stay among them. */
-export function usePersonOptions(source: Source<User>, search: string, picked: string[], exclude: string[]) {
+function usePersonOptions(source: Source<User>, search: string, picked: string[], exclude: string[]) {
   const found = useUsers(source, search).data ?? [];
   const others = useProfiles(picked.filter((key) => !found.some(({ pubkey }) => pubkey === key)));
   const people = tellApart([...found, ...others]);
@@ -43,6 +44,44 @@ export function PersonSelect({ source = everybody, exclude = [], onChange, ...pr
       }}
       searchable
       {...props}
+    />
+  );
+}
+
+interface PeopleProps {
+  exclude?: string[];
+  initial?: string[];
+  /** Takes the focus even if the field appears after its dialog has opened. */
+  autoFocus?: boolean;
+}
+
+/** A form field named "people" whose value is a comma-separated list of public keys. */
+export function PeopleField({ exclude = [me()], initial = [], autoFocus }: PeopleProps) {
+  const [open, setOpen] = useState(false); // closed after each pick, because it covers the submit button
+  const [search, setSearch] = useState("");
+  const [picked, setPicked] = useState(initial);
+  const options = usePersonOptions(everybody, search, picked, exclude);
+  return (
+    <MultiSelect
+      name="people"
+      label="People"
+      placeholder="Search by name"
+      nothingFoundMessage="No matches"
+      data={options}
+      value={picked}
+      filter={({ options }) => options}
+      onSearchChange={setSearch}
+      dropdownOpened={open}
+      onDropdownOpen={() => setOpen(true)}
+      onDropdownClose={() => setOpen(false)}
+      onChange={(keys) => {
+        setPicked(keys);
+        setOpen(false);
+      }}
+      searchable
+      hidePickedOptions
+      autoFocus={autoFocus}
+      data-autofocus
     />
   );
 }

@@ -1,15 +1,12 @@
-import { Group, MultiSelect, Text, UnstyledButton } from "@mantine/core";
-import { useState } from "react";
+import { Group, Text, UnstyledButton } from "@mantine/core";
 import { useImage } from "../relay/blobs";
 import { assistantName, authorOf, type Event, tagValue, webhookName } from "../relay/events";
-import { me } from "../relay/session";
 import { useAgentStatus, useOwner } from "../state/agents";
-import { everybody, markedName, usePeople, useProfile } from "../state/people";
+import { markedName, usePeople, useProfile } from "../state/people";
 import { usePresence } from "../state/presence";
 import { StatusMark } from "./emoji";
 import { humanize } from "./format";
 import logo from "./logo.svg";
-import { usePersonOptions } from "./PersonSelect";
 import { Status } from "./states";
 
 export function Avatar({
@@ -142,36 +139,6 @@ export function Author({ message }: { message: Event }) {
       </Text>
       <Status>Bot</Status>
     </Group>
-  );
-}
-
-/** A form field named "people" whose value is a comma-separated list of public keys. */
-export function PeopleField({ exclude = [me()], initial = [] }: { exclude?: string[]; initial?: string[] }) {
-  const [open, setOpen] = useState(false); // closed after each pick, because it covers the submit button
-  const [search, setSearch] = useState("");
-  const [picked, setPicked] = useState(initial);
-  const options = usePersonOptions(everybody, search, picked, exclude);
-  return (
-    <MultiSelect
-      name="people"
-      label="People"
-      placeholder="Search by name"
-      nothingFoundMessage="No matches"
-      data={options}
-      value={picked}
-      filter={({ options }) => options}
-      onSearchChange={setSearch}
-      dropdownOpened={open}
-      onDropdownOpen={() => setOpen(true)}
-      onDropdownClose={() => setOpen(false)}
-      onChange={(keys) => {
-        setPicked(keys);
-        setOpen(false);
-      }}
-      searchable
-      hidePickedOptions
-      data-autofocus
-    />
   );
 }
 
