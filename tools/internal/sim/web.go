@@ -42,6 +42,9 @@ const PageSize = 50
 // maxPresences is the number of people whose presence the web app watches.
 const maxPresences = 50
 
+// returnInterval is the minimum time between two pages that Return loads (services/web/src/state/refresh.ts).
+const returnInterval = time.Minute
+
 // Web sends what the web app sends. Keep it in step with services/web/src/state.
 //
 // The caller connects the user, and then calls one of Start, Attach, Reconnect and Wake. Those methods
@@ -58,6 +61,10 @@ type Web struct {
 	activity, roster atomic.Pointer[Subscription]
 	// known has a key for each person whom the app has looked up.
 	known sync.Map
+	// visible is the channel on screen. It is nil for a tab in the background.
+	visible atomic.Pointer[string]
+	// returnedAt is when Return last loaded a page.
+	returnedAt atomic.Pointer[time.Time]
 }
 
 // NewWeb returns a web app that has not started.
@@ -76,15 +83,39 @@ func (w *Web) Attach(ctx context.Context) error {
 
 // Reconnect follows a short absence. Live delivery comes first.
 func (w *Web) Reconnect(ctx context.Context) error {
-	return wait.Steps(ctx, w.Resume, w.announce, w.refresh)
+	return wait.Steps(ctx, w.Resume, w.announce, w.refresh, w.reloadPage)
+}
+
+// Show brings the tab to the foreground with a channel that it has loaded. It makes no request.
+func (w *Web) Show(channel string) { w.visible.Store(&channel) }
+
+// Return follows a switch back to the app's window. It loads at most one page a minute.
+func (w *Web) Return(ctx context.Context) error {
+	last := w.returnedAt.Load()
+	if last != nil && time.Since(*last) < returnInterval {
+		return nil
+	}
+	w.returnedAt.Store(new(time.Now()))
+	return w.reloadPage(ctx)
+}
+
+// reloadPage loads the latest page of the channel on screen, if there is one (ADR 240).
+func (w *Web) reloadPage(ctx context.Context) error {
+	channel := w.visible.Load()
+	if channel == nil {
+		return nil
+	}
+	_, err := w.loadMessages(ctx, *channel, "", "")
+	return err
 }
 
 // Wake follows an absence of over 15 minutes, after which the web app discards its cursors (ADR 79).
+// The caller then opens a channel.
 func (w *Web) Wake(ctx context.Context) error {
 	for _, sub := range w.subs {
 		sub.cursor.Store("")
 	}
-	return wait.Steps(ctx, w.Reconnect, w.listGroups, w.ListChannels)
+	return wait.Steps(ctx, w.Resume, w.announce, w.refresh, w.listGroups, w.ListChannels)
 }
 
 // Resume waits until all subscriptions have caught up from their cursors.
@@ -231,6 +262,7 @@ func (w *Web) PollMentions(ctx context.Context, since time.Time) error {
 func (w *Web) Open(ctx context.Context, channel, thread string) (ids []string, err error) {
 	var group errgroup.Group
 	if thread == "" {
+		w.Show(channel)
 		group.Go(func() error { return w.WatchChannel(ctx, channel) })
 	}
 	ids, err = w.loadMessages(ctx, channel, thread, "")

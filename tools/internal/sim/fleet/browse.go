@@ -42,6 +42,12 @@ func (h *human) startReading(ctx context.Context) {
 	schedule("scroll", "scroll_back", rates.Scrolls, h.scrollBack)
 	schedule("conversation", "open_conversation", rates.Conversations, h.openConversation)
 	schedule("search", "search", rates.Searches, h.search)
+	if h.web != nil {
+		h.whileOnline(ctx, "return", rates.Opens, func(time.Time, *rand.Rand) error {
+			_ = h.web.app.Return(ctx) // Measure has recorded the failure
+			return nil
+		})
+	}
 }
 
 // show loads the older page of v, or its latest page if it has none, and puts that page on screen.
@@ -72,12 +78,9 @@ func (h *human) loadWindow(ctx context.Context, v view) (older *cursor, err erro
 
 func (w *web) loadPage(ctx context.Context, v view) (older *cursor, err error) {
 	var ids []string
-	switch held, isCached := w.cached.Get(v.channel); {
-	case v.older != nil:
+	if v.older != nil {
 		ids, err = w.app.ScrollBack(ctx, v.channel, v.older.ID)
-	case isCached:
-		return held, w.app.WatchChannel(ctx, v.channel)
-	default:
+	} else {
 		ids, err = w.app.Open(ctx, v.channel, "")
 	}
 	if err != nil {
@@ -86,7 +89,6 @@ func (w *web) loadPage(ctx context.Context, v view) (older *cursor, err error) {
 	if len(ids) == sim.PageSize {
 		older = &cursor{ID: ids[0]}
 	}
-	w.cached.Add(v.channel, older)
 	return older, nil
 }
 

@@ -7,10 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/tools/internal/sim"
 )
 
@@ -18,16 +15,12 @@ const (
 	// webPeers is the number of people in the sidebar of a web app that is preloaded.
 	webPeers            = 10
 	mentionPollInterval = time.Minute
-	// webCached counts the channel on screen, and those that stay loaded (services/web/src/state/messages.ts).
-	webCached = 13
 )
 
 // web runs the web app's profile across connections.
 type web struct {
 	*user
 	app *sim.Web
-	// cached holds view.older for each loaded channel.
-	cached limit.Cache[string, *cursor]
 	// caughtUp is the latest socket on which the app has loaded.
 	caughtUp atomic.Pointer[socket]
 	// loading keeps a session's load from overlapping with the end of the previous one.
@@ -36,7 +29,6 @@ type web struct {
 
 func newWeb(ctx context.Context, u *user) *web {
 	w := &web{user: u, app: sim.NewWeb(u.device)}
-	w.cached, _ = lru.New[string, *cursor](webCached) // fails only for an invalid size
 	in := &inbox{resumes: true, online: w.isCaughtUp}
 	w.app.Follow = func(sub *sim.Subscription, channels []string) {
 		sub.OnLive = func() { u.run.ledger.subscribe(in, channels) }
@@ -84,6 +76,9 @@ func (w *web) catchUp(ctx context.Context) error {
 	if w.Preloaded {
 		w.app.Channels = w.channels
 		w.app.Peers = w.peers(webPeers)
+		if w.Index%2 == 0 { // the other tabs are in the background until their human opens a channel
+			w.app.Show(w.channels[0])
+		}
 		return w.app.Attach(ctx)
 	}
 	if err := w.app.Start(ctx); err != nil {
