@@ -2587,8 +2587,11 @@ spec:
             key: operator.key
             name: apiary-evaluation
       resources:
-        requests: {cpu: 10m, memory: 32Mi}
-        limits: {memory: 128Mi}
+        limits:
+          memory: 256Mi
+        requests:
+          cpu: 50m
+          memory: 64Mi
 ---
 # Source: apiary/templates/tests/selftest.yaml
 # Prints a one-time link that makes its user an owner of the evaluation's community.
@@ -2641,8 +2644,11 @@ spec:
             key: operator.key
             name: apiary-evaluation
       resources:
-        requests: {cpu: 10m, memory: 32Mi}
-        limits: {memory: 128Mi}
+        limits:
+          memory: 256Mi
+        requests:
+          cpu: 50m
+          memory: 64Mi
 ---
 # Source: apiary/templates/communities.yaml
 apiVersion: batch/v1
@@ -2716,5 +2722,8 @@ spec:
           volumeMounts:
             - {name: declaration, mountPath: /declaration, readOnly: true}
           resources:
-            requests: {cpu: 10m, memory: 32Mi}
-            limits: {memory: 128Mi}
+            limits:
+              memory: 256Mi
+            requests:
+              cpu: 50m
+              memory: 64Mi

@@ -1356,7 +1356,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-communities-78b97e8d
+  name: apiary-communities-af400382
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: communities
@@ -1419,8 +1419,11 @@ spec:
           volumeMounts:
             - {name: declaration, mountPath: /declaration, readOnly: true}
           resources:
-            requests: {cpu: 10m, memory: 32Mi}
-            limits: {memory: 128Mi}
+            limits:
+              memory: 256Mi
+            requests:
+              cpu: 50m
+              memory: 64Mi
 ---
 # Source: apiary/templates/migrate.yaml
 apiVersion: batch/v1
@@ -1584,5 +1587,8 @@ spec:
             key: operator.key
             name: apiary-auth
       resources:
-        requests: {cpu: 10m, memory: 32Mi}
-        limits: {memory: 128Mi}
+        limits:
+          memory: 256Mi
+        requests:
+          cpu: 50m
+          memory: 64Mi

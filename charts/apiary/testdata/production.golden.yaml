@@ -3163,8 +3163,11 @@ spec:
         name: tls
         readOnly: true
       resources:
-        requests: {cpu: 10m, memory: 32Mi}
-        limits: {memory: 128Mi}
+        limits:
+          memory: 256Mi
+        requests:
+          cpu: 50m
+          memory: 64Mi
   volumes:
     - configMap:
         name: postgres-ca
@@ -3277,8 +3280,11 @@ spec:
               readOnly: true
             - {name: declaration, mountPath: /declaration, readOnly: true}
           resources:
-            requests: {cpu: 10m, memory: 32Mi}
-            limits: {memory: 128Mi}
+            limits:
+              memory: 256Mi
+            requests:
+              cpu: 50m
+              memory: 64Mi
 ---
 # Source: apiary/templates/migrate.yaml
 apiVersion: batch/v1

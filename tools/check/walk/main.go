@@ -82,7 +82,7 @@ func run(ctx context.Context, args, environ []string, stdout io.Writer) (err err
 		dir: dir, environ: environment(environ, binDir, dir, address), bindings: bindings{},
 		terminals: map[string]*terminal{},
 	}
-	count, err := w.runBlocks(ctx, blocks, stdout)
+	count, err := w.runBlocks(ctx, blocks)
 	if err = errors.Join(err, w.close(ctx)); err != nil {
 		return fmt.Errorf("%s:%w", flags.Arg(0), err)
 	}
@@ -141,7 +141,7 @@ type walk struct {
 }
 
 // runBlocks runs the blocks in order and returns the number of commands executed.
-func (w *walk) runBlocks(ctx context.Context, blocks []block, stdout io.Writer) (count int, err error) {
+func (w *walk) runBlocks(ctx context.Context, blocks []block) (count int, err error) {
 	for _, b := range blocks {
 		if b.file != "" {
 			if err := os.WriteFile(filepath.Join(w.dir, b.file), []byte(b.source), 0o600); err != nil {
