@@ -8,6 +8,22 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
+func TestSign_DatesAVanishRequestAfterABurst(t *testing.T) {
+	cfg := Config{URL: "http://localhost", Issuer: nostr.PubKey{7}}
+	sender := New(cfg)
+	defer sender.Close()
+	var last *nostr.Event
+	for range 2 * nostr.MaxMessageLead {
+		last = NewMessage("den", "secret")
+		require.NoError(t, sender.Sign(last))
+	}
+	nextRun := New(cfg) // each CLI command has its own Client
+	defer nextRun.Close()
+	request := &nostr.Event{Kind: nostr.KindVanish}
+	require.NoError(t, nextRun.Sign(request))
+	require.GreaterOrEqual(t, request.CreatedAt, last.CreatedAt)
+}
+
 func TestReply_AnswersTheRootInAChannel(t *testing.T) {
 	own := nostr.ID{1}
 	author := nostr.PubKey{7}

@@ -174,8 +174,12 @@ func (r Receipt) Response(result any) bool {
 // instead of a key sets only the author and the ID.
 //
 // A channel message without a CreatedAt also gets a nonce, so that equal text is not a duplicate. It is dated up
-// to [nostr.MaxMessageLead] seconds ahead, so that a short burst keeps its order.
+// to [nostr.MaxMessageLead] seconds ahead, so that a short burst keeps its order. A request to vanish
+// covers only events up to its own time, so it is dated ahead by the whole lead.
 func (c *Client) Sign(event *nostr.Event) error {
+	if event.CreatedAt == 0 && event.Kind == nostr.KindVanish {
+		event.CreatedAt = time.Now().Unix() + nostr.MaxMessageLead
+	}
 	if event.CreatedAt == 0 && kind.IsMessage(event.Kind) {
 		event.CreatedAt = c.nextMessageTime()
 		event.Tags = append(slices.Clip(event.Tags), nostr.NonceTag())
