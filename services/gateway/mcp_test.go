@@ -6,12 +6,17 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/services/gateway/mcpserver"
 )
 
 func TestTools_HavePortableInputSchemas(t *testing.T) {
 	serverSide, clientSide := mcp.NewInMemoryTransports()
-	_, err := mcpserver.New(mcpserver.Options{}).Connect(t.Context(), serverSide, nil)
+	turn := &api.Grant{Scopes: []string{ // only a turn is offered every tool
+		api.ScopeTurn, api.ScopeMessagesRead, api.ScopeMessagesWrite, api.ScopeFilesRead, api.ScopeFilesWrite,
+	}}
+	ctx := mcpserver.WithCredential(t.Context(), nil, mcpserver.Rights{Grant: turn})
+	_, err := mcpserver.New(mcpserver.Options{}).Connect(ctx, serverSide, nil)
 	require.NoError(t, err)
 	session, err := mcp.NewClient(&mcp.Implementation{Name: "host"}, nil).Connect(t.Context(), clientSide, nil)
 	require.NoError(t, err)

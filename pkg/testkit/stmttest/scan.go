@@ -97,7 +97,9 @@ func (n *node) lostColumn(ix *index) string {
 func (n *node) bindsCommunity() bool {
 	column := `\(?` + regexp.QuoteMeta(n.Alias+"."+communityID) + `( [+-] 0\))?`
 	equality := regexp.MustCompile(`\(` + column + ` = | = ` + column + `\)|NOT \(` + column + ` IS DISTINCT FROM `)
-	return equality.MatchString(n.Condition + n.Filter + n.narrowedBy)
+	// Since Postgres 17, a plan also shows the comparison inside a hashed EXISTS, which binds nothing.
+	filter := strings.ReplaceAll(n.Filter+n.narrowedBy, " = (hashed SubPlan", "")
+	return equality.MatchString(n.Condition + filter)
 }
 
 func containsAll(list, wanted []string) bool {
