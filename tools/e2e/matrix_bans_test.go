@@ -34,6 +34,7 @@ var ownershipRows = []row{
 	{
 		name: "deactivated channel members", covers: []string{"GET /api/channels/{channel}/members"},
 		needs: readData | manageChannel, scope: api.ScopeMessagesRead, limitable: true,
+		notInTurn: true, // a turn reads as its agent, which does not manage the channel
 		try: func(h *holder) bool {
 			leaver := nostrtest.PubKey(h.key("leaver")).String()
 			return h.sees(leaver, http.MethodGet, "/api/channels/"+sceneChannel+"/members", "")

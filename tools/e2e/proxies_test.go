@@ -77,7 +77,8 @@ func startProxies(t *testing.T, gateway, certificate string) string {
 		path := filepath.Join(dir, name)
 		require.NoError(t, os.WriteFile(path, []byte(config), 0o600))
 		require.NoError(t, processes.Start(t.Context(), supervise.Spec{
-			Name: name, Path: prereq.Program(t, name), Args: append(args, path), Log: path + ".log", ReadyURL: "tcp://" + address,
+			Name: name, Path: prereq.Program(t, name), Args: append(args, path), Log: path + ".log",
+			ReadyURL: "tcp://" + address,
 		}))
 	}
 	inner, err := topology.ReserveAddress(t.Context())

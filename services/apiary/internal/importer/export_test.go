@@ -35,7 +35,7 @@ func startCommunity(t *testing.T, host string) (gateway string, flags []string) 
 	cfg.Ingest.RelayKey = config.NewSecret(nostrtest.Key("relay").Hex())
 	tel, err := telemetry.New(t.Context(), telemetry.Config{}, "test", "", t.Output())
 	require.NoError(t, err)
-	dir, err := os.MkdirTemp("", "apiary") // a socket's path must be short
+	dir, err := os.MkdirTemp("", "apiary") //nolint:usetesting // a socket's path must be short
 	require.NoError(t, err)
 	ingest := "unix://" + filepath.Join(dir, "socket")
 	relay, err := apiary.New(t.Context(), cfg, boot.Host{
