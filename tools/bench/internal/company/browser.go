@@ -6,6 +6,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
 )
 
 //go:embed browser.mjs
@@ -18,9 +21,14 @@ func (r *run) browse(ctx context.Context) {
 		return
 	}
 	user := r.users - spare - 1
+	// The sidebar omits old conversations, and the loader signs no metadata for the dormant ones.
+	channels := slices.DeleteFunc(r.channelsOf(ctx, user), func(h string) bool {
+		index, err := strconv.Atoi(strings.TrimPrefix(h, "c"))
+		return err == nil && index >= r.channels+r.conversations
+	})
 	scene, err := json.Marshal(object{
 		"origin": "http://" + r.relay.host, "secret": secretOf(user), "pubkey": keyOf(user).PubKey().String(),
-		"channels": r.channelsOf(ctx, user), "everyone": everyone, "colleague": nameOf(user - 1),
+		"channels": channels, "everyone": everyone, "colleague": nameOf(user - 1),
 	})
 	r.check(err)
 	//nolint:gosec // not user input
