@@ -29,9 +29,13 @@ func insertReports(b *pgx.Batch, c *community) {
 var moderationProbes = []probe{
 	userProbe("Hidden", access.Hidden("e"), allEvents,
 		func(_ *community, _, name string) any { return events[name].expires < 0 }),
-	eventProbe("ModeratedStoredEvent", access.ModeratedStoredEvent, func(r reader, e event) bool {
-		return r.seesEvent(e) || r.isReported("in "+e.channel, false)
-	}),
+	{
+		name: "ModeratedStoredEvent", fragment: access.ModeratedStoredEvent,
+		query: forReaders(access.ReaderCTE, allEvents, `{} IS TRUE`),
+		want: func(c *community, subject, name string) any {
+			return c.reader(subject).seesEvent(events[name]) || c.isReported("in "+events[name].channel, false)
+		},
+	},
 	userProbe("ModeratedFile", access.ModeratedFile("mc.id", "f.sha256", "mu.key"), allFiles,
 		func(c *community, user, file string) any { return c.readsFile(user, file) || c.isReported(file, true) }),
 	userProbe("LiveFile", access.LiveFile("mc.id", "f.sha256"), allFiles, isLiveFile),
