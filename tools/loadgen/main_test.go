@@ -188,13 +188,24 @@ func TestCommands_AgainstRelay(t *testing.T) {
 	relay := strings.TrimPrefix(e2e.AllInOne(t).Gateway(0), "ws://")
 	for name, test := range map[string]func(*testing.T, string){
 		"Seed": testSeed, "ForeignHost": testForeignHost, "Teardown": testTeardown, "Shards": testShards,
-		"Faults": testFaults, "Turns": testTurns, "LikeBuzz": testRelayLikeBuzz,
+		"Faults": testFaults, "Turns": testTurns, "LikeBuzz": testRelayLikeBuzz, "SeedProgress": testSeedProgress,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, relay)
 		})
 	}
+}
+
+func testSeedProgress(t *testing.T, relay string) {
+	t.Helper()
+	c := newProgram(t, "progress", relay, "human.conversations_per_hour = 1",
+		"shape = {channels_per_community = 2, history_messages_per_channel = 0, thread_roots_per_channel = 20}")
+	log := c.do(0, "seed")
+	for _, phase := range []string{"creating channels", "posting history", "starting conversations"} {
+		require.Regexp(t, fmt.Sprintf(`(?s)%[1]s: 0%%.*%[1]s: 50%% after .*%[1]s: 100%% after `, phase), log)
+	}
+	require.Equal(t, 1+20, strings.Count(log, "posting history"), "the start, and every second thread")
 }
 
 func testSeed(t *testing.T, relay string) {
