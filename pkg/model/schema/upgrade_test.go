@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"slices"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -19,7 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
-var release = flag.String("release", "", "record the current schema as that of this release, such as 0.7.0")
+var release = flag.String("release", "", "record the current schema as that of this release, such as 0.8.0")
 
 // Dumps of new databases.
 const (
@@ -41,11 +41,20 @@ func TestUpgrade_GivesTheSchemaOfANewDatabase(t *testing.T) {
 	// Loading a dump removes some parentheses, so both sides must have been through one.
 	normalize := func(url string) string { return dump(t, load(t, dump(t, url, "--schema-only")), "--schema-only") }
 	want := normalize(pgtest.URL(t))
-	for _, file := range slices.Compact([]string{baselineFile, releasedFile}) {
+	for _, file := range releaseDumps(t) {
 		upgraded := loadFile(t, file)
 		require.NoError(t, migrate.Up(t.Context(), upgraded), file)
 		require.Equal(t, want, normalize(upgraded), file)
 	}
+}
+
+// releaseDumps returns the files of all releases that an upgrade can start from.
+func releaseDumps(t *testing.T) []string {
+	t.Helper()
+	files, err := filepath.Glob("testdata/*.sql")
+	require.NoError(t, err)
+	require.Subset(t, files, []string{baselineFile, releasedFile})
+	return files
 }
 
 // recordRelease writes a new dump. A dump loads into later major versions, but not always into earlier ones,
@@ -81,7 +90,16 @@ RESET session_replication_role`
 
 func TestUpgrade_KeepsTheData(t *testing.T) {
 	t.Parallel()
-	url := loadFile(t, baselineFile)
+	for _, file := range releaseDumps(t) {
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			t.Parallel()
+			requireDataKept(t, loadFile(t, file))
+		})
+	}
+}
+
+func requireDataKept(t *testing.T, url string) {
+	t.Helper()
 	conn := connect(t, url)
 	_, err := conn.Exec(t.Context(), usedRelay)
 	require.NoError(t, err)
@@ -104,6 +122,19 @@ GROUP BY table_schema, table_name`)
 	for query, want := range before {
 		require.Equal(t, want, collect(t, conn, pgx.RowTo[string], query), query)
 	}
+}
+
+func TestUpgrade_StartsThePeriodOfOldBans(t *testing.T) {
+	t.Parallel()
+	url := loadFile(t, "testdata/0.7.0.sql")
+	conn := connect(t, url)
+	_, err := conn.Exec(t.Context(), usedRelay+`;
+INSERT INTO ingest.banned_pubkeys (community_id, pubkey, reason, decided_by, decided_at)
+VALUES (1, sha256('ann'), '', sha256('bob'), now() - interval '1 year')`)
+	require.NoError(t, err)
+	require.NoError(t, migrate.Up(t.Context(), url))
+	require.Equal(t, []bool{true}, collect(t, conn, pgx.RowTo[bool],
+		`SELECT kept_since > now() - interval '1 day' FROM ingest.banned_pubkeys`))
 }
 
 func TestUpgrade_PlacesThreads(t *testing.T) {

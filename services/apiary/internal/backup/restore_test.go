@@ -110,16 +110,31 @@ func TestOpen_ExplainsHowToConvertOldArchive(t *testing.T) {
 	require.ErrorContains(t, err, "commit a286d09b")
 }
 
-// The archive is from "apiary backup" of commit a286d09b, and must never be written again. Restore
-// compares every row and file with the archive's checksums, and verifies the audit logs.
+// The archive is from "apiary backup" of commit a286d09b.
 func TestRestore_ReadsArchiveOfTheBaseline(t *testing.T) {
+	restoreReleased(t, "testdata/baseline.age", schema.BaselineVersion)
+}
+
+// Release 0.7.0 (commit 14467479) restored the baseline's archive, deleted a channel, banned an admin, and
+// wrote this archive.
+func TestRestore_ReadsArchiveWithTrashAndBan(t *testing.T) {
+	relay := restoreReleased(t, "testdata/0.7.0.age", 392)
+	require.Equal(t, 1, relay.number(`count(*) FROM ingest.events WHERE position('in the trash' IN body) > 0`))
+	require.Equal(t, 1, relay.number(`count(*) FROM ingest.banned_pubkeys
+JOIN ingest.community_members USING (community_id, pubkey) WHERE role = 'admin' AND kept_since > decided_at`))
+}
+
+// restoreReleased restores an archive of an earlier release, which must never be written again. Restore
+// compares every row and file with the archive's checksums, and verifies the audit logs.
+func restoreReleased(t *testing.T, file string, version int) testRelay {
+	t.Helper()
 	key, err := age.ParseX25519Identity("AGE-SECRET-KEY-1PCFHPFJDV2PSVG2P8NV3YEJC75GF8CN2JFMCA3GXPR6683W6384SJGSPFH")
 	require.NoError(t, err)
-	data, err := os.ReadFile("testdata/baseline.age")
+	data, err := os.ReadFile(file)
 	require.NoError(t, err)
 	a, err := Open(bytes.NewReader(data), key)
 	require.NoError(t, err)
-	require.EqualValues(t, schema.BaselineVersion, a.Schema)
+	require.EqualValues(t, version, a.Schema)
 
 	relay := newRelay(t, pgtest.URL(t))
 	require.NoError(t, relay.Restore(t.Context(), a))
@@ -134,4 +149,5 @@ func TestRestore_ReadsArchiveOfTheBaseline(t *testing.T) {
 	} {
 		require.Equal(t, want, relay.number(query), query)
 	}
+	return relay
 }
