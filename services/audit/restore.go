@@ -13,8 +13,8 @@ import (
 var ErrCorrupt = store.ErrCorrupt
 
 // VerifyLog checks a community's entries against its latest checkpoint, as tx sees them, and
-// returns ErrCorrupt if they differ. signed reports whether secret, a decoded Config.SigningKey,
-// signed that checkpoint.
+// returns ErrCorrupt if they differ or its signature is forged. signed is false if that checkpoint
+// names a key other than secret, a decoded Config.SigningKey.
 func VerifyLog(ctx context.Context, tx pgx.Tx, secret []byte, community tenant.ID) (signed bool, err error) {
 	return store.VerifyIn(ctx, tx, secret, community)
 }

@@ -101,6 +101,9 @@ var forgeryTests = map[string]map[string]int{
 		"services/apiary/internal/backup/archive.go": 1,
 		"services/apiary/internal/backup/restore.go": 1,
 	},
+	"backup.TestRestore_RefusesForgedEvents": {
+		"services/apiary/internal/backup/signatures.go": 1,
+	},
 	"importer.TestDryRun_RejectsForgeries": {
 		"services/apiary/internal/importer/destination.go": 1,
 	},
@@ -112,7 +115,7 @@ var forgeryTests = map[string]map[string]int{
 		"services/audit/internal/store/append.go": 1,
 		"services/audit/internal/store/store.go":  1,
 	},
-	"audit.TestVerifyLog_DoesNotVouchForAnotherKeysCheckpoint": {
+	"audit.TestVerifyLog_DoesNotVouchForAnotherKeysCheckpoint audit.TestVerifyLog_RefusesAForgedSignature": {
 		"services/audit/internal/store/maintenance.go": 2,
 		"services/audit/restore.go":                    1,
 	},

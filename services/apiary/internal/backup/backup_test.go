@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,10 +18,10 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/s3test"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -71,9 +72,10 @@ SELECT media.lock_community(1)`)
 	var salt []byte
 	require.NoError(t, r.DB.QueryRow(t.Context(), `SELECT index_salt FROM ingest.communities WHERE id = 1`).Scan(&salt))
 	l.Salt = commitlog.Salt(salt)
-	for i := range byte(25) {
-		e := &nostr.Event{ID: nostr.ID{i}, Kind: 1, CreatedAt: 1700000000, Tags: nostr.Tags{{"t", "a"}, {"t", "b"}}}
-		l.Events = append(l.Events, commitlog.Event{Event: e, JSON: bytes.Repeat([]byte("x"), 100000)})
+	for i := range 25 {
+		e := nostrtest.Event(t, "alice", nostrtest.Kind(1), nostrtest.Tag("t", "a"), nostrtest.Tag("t", "b"),
+			nostrtest.Content(strings.Repeat("x", 100000+i)))
+		l.Events = append(l.Events, commitlog.Event{Event: e, JSON: nostrtest.Raw(e)})
 	}
 	b := &pgx.Batch{}
 	(&commitlog.Append{Logs: []*commitlog.Log{l}}).Queue(b)

@@ -30,7 +30,7 @@ type Relay struct {
 	// DB connects as the database's owner. It needs two connections.
 	DB      *pgxpool.Pool
 	Objects objstore.Store
-	// AllowDamaged turns missing or modified objects and broken audit logs into warnings.
+	// AllowDamaged turns missing or modified objects, forged events and broken audit logs into warnings.
 	AllowDamaged bool
 	// Warnf reports what the operator should know, and is required.
 	Warnf func(format string, args ...any)

@@ -152,7 +152,7 @@ type restore struct {
 
 // Restore adds the communities in the archive's manifest to the relay, in one transaction. It fails
 // if one of them or one of their hostnames exists. Before it commits, it reads back all rows and
-// objects and verifies the audit logs.
+// objects, and verifies the events and the audit logs.
 //
 // Each community gets a new ID, so that no cached grant, pending purge or object deletion of an
 // earlier copy applies to it.
@@ -393,13 +393,16 @@ func (s *restore) verify(ctx context.Context, c Community) error {
 	if err := s.verifyObjects(ctx, c); err != nil {
 		return err
 	}
+	if err := s.verifyEvents(ctx, c); err != nil {
+		return err
+	}
 	secret, _ := hex.DecodeString(s.archive.Keys[AuditKey]) // a malformed key fails the signature check
 	signed, err := audit.VerifyLog(ctx, s.tx, secret, c.ID)
 	if errors.Is(err, audit.ErrCorrupt) {
 		return s.damaged(err)
 	}
 	if err == nil && !signed {
-		s.Warnf("the audit chain of %s is intact, but its signature cannot be checked without the audit key", c.Hosts[0])
+		s.Warnf("the audit chain of %s is intact, but the archive lacks the audit key that signed it", c.Hosts[0])
 	}
 	return err
 }

@@ -14,6 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/model/schema"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -100,6 +103,60 @@ func TestRestore_ConfinesArchiveToItsCommunities(t *testing.T) {
 
 	require.NoError(t, relay.restore(newForgery(0).encode(t)))
 	require.Equal(t, 3, relay.number(`count(*) FROM ingest.communities`))
+}
+
+// addEvent appends a row that has the columns of one event and the body of another.
+func (f *forgery) addEvent(seq int, columns, body *nostr.Event) {
+	f.rows[2][1] = fmt.Sprintln(seq)
+	f.add("ingest.events", "seq ord author_key committed_at size in_thread imported created_at kind id pubkey body",
+		fmt.Sprintf(`%d 0 0 infinity 0 f f %d %d \\x%s \\x%s \\x%x`, seq, columns.CreatedAt, columns.Kind, columns.ID,
+			columns.PubKey, commitlog.Pack(nostrtest.Raw(body))))
+}
+
+func TestRestore_RefusesForgedEvents(t *testing.T) {
+	relay := newRelay(t, pgtest.URL(t))
+	const mismatch = "does not match its row"
+	for i, tt := range []struct {
+		want  string
+		forge func(f *forgery, columns, body *nostr.Event)
+	}{
+		{"signature is not valid", func(_ *forgery, _, body *nostr.Event) { body.Sig[63] ^= 1 }},
+		{"id does not match", func(_ *forgery, _, body *nostr.Event) { body.Content = "forged" }},
+		{mismatch, func(_ *forgery, columns, _ *nostr.Event) { columns.PubKey = nostrtest.PubKey("bob") }},
+		{mismatch, func(_ *forgery, columns, _ *nostr.Event) { columns.ID[0] ^= 1 }},
+		{mismatch, func(_ *forgery, columns, _ *nostr.Event) { columns.Kind++ }},
+		{mismatch, func(_ *forgery, columns, _ *nostr.Event) { columns.CreatedAt++ }},
+		{"seq 0", func(f *forgery, _, _ *nostr.Event) {
+			f.add("ingest.held_events", "seq committed_at size body", `0 infinity 0 \\x00`)
+		}},
+	} {
+		f := newForgery(i + 1)
+		body := nostrtest.Event(t, "alice")
+		columns := *body
+		tt.forge(f, &columns, body)
+		f.addEvent(1, &columns, body)
+		relay.AllowDamaged = false
+		require.ErrorContains(t, relay.restore(f.encode(t)), tt.want, i)
+		relay.AllowDamaged = true
+		require.NoError(t, relay.restore(f.encode(t)), i)
+	}
+}
+
+func TestRestore_VerifiesEveryBatchOfEvents(t *testing.T) {
+	relay := newRelay(t, pgtest.URL(t))
+	honest := newForgery(1)
+	forged := newForgery(2)
+	for i := range 130 {
+		ev := nostrtest.Event(t, "alice", nostrtest.CreatedAt(int64(i+1)))
+		honest.addEvent(i+1, ev, ev)
+		ev.Sig[63] ^= 1
+		forged.addEvent(i+1, ev, ev)
+	}
+	honest.add("ingest.held_events", "seq committed_at size body",
+		fmt.Sprintf(`0 infinity 0 \\x%x`, commitlog.Pack(nostrtest.Raw(nostrtest.Event(t, "bob")))))
+	require.ErrorContains(t, relay.restore(forged.encode(t)), "forged or corrupt events (130)")
+	relay.requireEmpty()
+	require.NoError(t, relay.restore(honest.encode(t)))
 }
 
 func TestOpen_ExplainsHowToConvertOldArchive(t *testing.T) {

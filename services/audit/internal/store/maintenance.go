@@ -70,8 +70,8 @@ func (s *Store) Verify(ctx context.Context, community tenant.ID, cutoff clock.Ti
 	return nil, err
 }
 
-// VerifyIn is like Verify, but reads from tx and appends nothing. If secret did not sign the latest
-// checkpoint, signed is false and the entries are still checked against the checkpoint's root.
+// VerifyIn is like Verify, but reads from tx and appends nothing. If the latest checkpoint names
+// another key, as after a rotation, signed is false and the entries are still checked against its root.
 func VerifyIn(ctx context.Context, tx pgx.Tx, secret []byte, community tenant.ID) (signed bool, err error) {
 	l, err := loadLog(ctx, tx, secret, community)
 	if err != nil {
@@ -79,7 +79,7 @@ func VerifyIn(ctx context.Context, tx pgx.Tx, secret []byte, community tenant.ID
 	}
 	_, err = l.Open()
 	signed = err == nil
-	if !signed {
+	if _, isOtherKey := errors.AsType[*note.UnverifiedNoteError](err); isOtherKey {
 		text, _, _ := strings.Cut(l.Note, "\n\n")
 		resigned, err := note.Sign(&note.Note{Text: text + "\n"}, l.signer)
 		if err != nil {

@@ -40,7 +40,7 @@ type StorageFlags struct {
 	RelayKey     config.Secret   `name:"ingest.relay-key" help:"The relay's secret key. By default, it comes from the running server or the data directory." placeholder:"HEX"`
 	AuditKey     config.Secret   `name:"audit.signing-key" help:"The relay's audit key. By default, it comes from the running server or the data directory." placeholder:"HEX"`
 	EscrowSecret config.Secret   `name:"ingest.escrow-secret" help:"The secret for people's keys. By default, it comes from the running server or the data directory." placeholder:"SECRET"`
-	AllowDamaged bool            `help:"Continue a restore or a move despite missing or modified files, a broken audit log or a wrong key in the archive." env:"-"`
+	AllowDamaged bool            `help:"Continue a restore or a move despite missing or modified files, forged events, a broken audit log or a wrong key in the archive." env:"-"`
 }
 
 // hostname is a flag that holds a normalized hostname.
