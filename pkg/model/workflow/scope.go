@@ -26,6 +26,9 @@ type Trigger struct {
 	Text      string `json:"text,omitempty"`
 	Author    string `json:"author,omitempty"`
 	Emoji     string `json:"emoji,omitempty"`
+	// TokenOwner is the person whose token or assistant posted the message, if one did. Author is then
+	// often the relay. Erasing the person deletes the run.
+	TokenOwner string `json:"-"`
 	// Webhook is the name of the incoming webhook that posted the triggering message, if one did.
 	Webhook string `json:"webhook,omitempty"`
 	// MessageID is the triggering message, or the target of the triggering reaction.

@@ -281,6 +281,22 @@ func TestPurge_DeletesOnlyItsSubject(t *testing.T) {
 	require.Empty(t, column[string](f, `SELECT source FROM workflow.versions`))
 }
 
+func TestPurge_DeletesTheRunsOfAPersonsToken(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	community := f.create("on: message_posted", postStep).Community
+	for _, person := range []string{"alice", "bob"} {
+		f.deliver(community, "relay", time.Now(), nostrtest.Content(person),
+			nostrtest.Tag(kind.AssistantTag, "script", nostrtest.PubKey(person).String()))
+	}
+	_, err := f.Purge(t.Context(),
+		commitlog.Purge{Community: community, PubKey: new(nostrtest.PubKey("alice")), Until: 1000})
+	require.NoError(t, err)
+	require.Equal(t, []string{"bob"}, column[string](f, `SELECT trigger->>'text' FROM workflow.runs`))
+	require.Equal(t, []string{nostrtest.PubKey("relay").String()},
+		column[string](f, `SELECT trigger->>'author' FROM workflow.runs`), "a token gains no rights in a filter")
+}
+
 func TestPrune_KeepsUnfinishedAndRecentRuns(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -343,8 +343,11 @@ func (s *starter) eventTrigger(ctx context.Context, src source, ev *nostr.Event)
 		Type: src.on, Channel: src.channel, Timestamp: ev.CreatedAt,
 		Text: ev.Content, Author: ev.PubKey.String(), MessageID: ev.ID.String(),
 	}
-	if by := kind.BylineOf(ev); by.Mark == kind.WebhookTag {
+	switch by := kind.BylineOf(ev); by.Mark {
+	case kind.WebhookTag:
 		t.Webhook = by.Name
+	case kind.AssistantTag:
+		t.TokenOwner = by.Person.String()
 	}
 	repliedTo, _ := ev.Tags.First(kind.AgentReplyTag)
 	if id, err := nostr.ParseID(repliedTo); err == nil {

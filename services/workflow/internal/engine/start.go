@@ -255,8 +255,8 @@ func (s *starter) insertRun(
 	ctx context.Context, w *liveWorkflow, t *workflow.Trigger, id uuid.UUID, payloadHash []byte,
 ) (inserted bool, err error) {
 	insert := sqlInsertRun(insertRunArgs{
-		liveWorkflow: *w, Run: id, Trigger: t, Author: t.Author, PayloadHash: payloadHash, Timestamp: t.Timestamp,
-		Chain: t.Chain, Weight: weight(t),
+		liveWorkflow: *w, Run: id, Trigger: t, Author: cmp.Or(t.TokenOwner, t.Author), PayloadHash: payloadHash,
+		Timestamp: t.Timestamp, Chain: t.Chain, Weight: weight(t),
 	})
 	if t.Type != workflow.OnWebhook {
 		tag, err := insert.Exec(ctx, s.conn())
