@@ -43,6 +43,7 @@ func TestSessions(t *testing.T) {
 		"revokes agents whatever the thief did": revokesHiddenAgents,
 		"revokes one device alone":              revokesOneDevice,
 		"removes no person":                     removesNoPerson,
+		"opens a community only when new":       opensOnlyAfterSignIn,
 		"has a maximum age":                     hasMaximumAge,
 		"signs a device in":                     signsDeviceIn,
 		"hands a self-held key to the device":   handsKeyToDevice,

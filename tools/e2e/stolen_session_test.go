@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
@@ -298,5 +299,26 @@ func removesNoPerson(co *company) {
 		co.c.SetAccess(co, co.host, api.AccessOpen)
 		require.NoError(co, remove(thief, member("dee")), way)
 		co.c.SetAccess(co, co.host, api.AccessClosed)
+	}
+}
+
+func opensOnlyAfterSignIn(co *company) {
+	ctx := co.Context()
+	owner := co.as(co.owner)
+	browser := func() *sdk.Client {
+		session, err := api.StartSession.Call(ctx, owner, api.SessionRequest{Name: "browser"})
+		require.NoError(co, err)
+		return hosting{co.T, co.c, co.host}.connect(sdk.Config{Key: co.owner, Token: session.Secret})
+	}
+	set := func(by *sdk.Client, access api.Access) error {
+		return errOf(api.UpdateSettings.Call(ctx, by, api.Settings{Access: &access}))
+	}
+	co.c.Set(co, co.host, api.Settings{AllowedAccess: &[]api.Access{api.AccessClosed, api.AccessOpen, api.AccessPublic}})
+	stolen := browser()
+	co.count(`UPDATE ingest.credentials SET created_at = now() - interval '11 minutes' WHERE community_id = @community`)
+	for access, by := range map[api.Access]*sdk.Client{api.AccessOpen: browser(), api.AccessPublic: owner} {
+		require.NoError(co, set(stolen, api.AccessClosed))
+		requireRefusal(co.T, set(stolen, access), http.StatusForbidden, errcode.RecentSignInRequired)
+		require.NoError(co, set(by, access))
 	}
 }
