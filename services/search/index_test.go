@@ -215,6 +215,8 @@ func TestIndex_FollowsEditsAndDeletions(t *testing.T) {
 	db.Exec(t, `UPDATE search.documents SET words = 'outdated'`)
 	require.NoError(t, x.store.RequestRebuild(t.Context(), community))
 	requireWords("friday")
+	db.Exec(t, `UPDATE ingest.events SET expires_at = 1000 WHERE id = $1`, second.ID[:])
+	requireWords("tuesday")
 	remove(second)
 	requireWords("tuesday")
 	remove(first)

@@ -233,6 +233,11 @@ func TestReports_OutlastTheirAuthorOnlyInAClosedCommunity(t *testing.T) {
 		reports, err := api.ListReports.Call(t.Context(), as(s, community, nostrtest.PubKey("alice")), reportQuery(9, "open"))
 		require.NoError(t, err)
 		require.Len(t, reports, want, access)
+
+		db.Vanish(t, community, nostrtest.PubKey("leaver"), 1<<32)
+		reports, err = api.ListReports.Call(t.Context(), as(s, community, nostrtest.PubKey("alice")), reportQuery(9, "open"))
+		require.NoError(t, err)
+		require.Empty(t, reports, "an erasure hides them at once")
 	}
 }
 

@@ -1,7 +1,7 @@
 package access
 
 // Hidden is true if e, the alias of a row of ingest.events, has been removed and can still be restored. Such an
-// event is never [Unexpired], so readers need not check this (ADR 205).
+// event is never [Unexpired], so readers need not check this (ADR 205). Use [Live] instead of its negation.
 func Hidden(e string) string { return `((` + e + `.expires_at < 0) IS TRUE)` }
 
 // reported is true if someone who could read an event or a file has reported it.

@@ -102,16 +102,26 @@ var (
             WHERE q.key = ANY (e.audience)
                 AND (e.kind <> 1059 OR NOT ` + Vanished("@community", "q.key", "e.created_at") + `) OFFSET 0)))`
 
+	// UnexpiredEvent is [Unexpired] for event e at the reader's time.
+	UnexpiredEvent = Unexpired("e", "@now")
+
 	// VisibleEvent is true if the reader can read event e, which has neither expired nor been removed.
-	VisibleEvent = `(` + Unexpired("e", "@now") + ` AND ` + visibleStoredEvent + `)`
+	VisibleEvent = VisibleGiven()
 
 	// VisibleInChannel is [VisibleEvent] for a statement that has checked [ReaderAdmitted], and has
 	// found the event's channel to be a [ReadableChannel].
-	VisibleInChannel = `(` + Unexpired("e", "@now") + ` AND ` + NotVanished + ` AND ` + InAudience + `)`
+	VisibleInChannel = VisibleGiven(ReaderAdmitted, ReadableEvent, InGuestScope)
 
-	visibleStoredEvent = `(` + ReaderAdmitted + ` AND ` + ReadableEvent + ` AND ` + InGuestScope +
-		` AND ` + NotVanished + ` AND ` + InAudience + `)`
+	visibleStoredEvent = VisibleGiven(UnexpiredEvent)
 )
+
+// VisibleGiven returns [VisibleEvent] without the parts that the caller knows to be true. A caller
+// names what it omits, so that it cannot forget a part.
+func VisibleGiven(known ...string) string {
+	parts := []string{UnexpiredEvent, ReaderAdmitted, ReadableEvent, InGuestScope, NotVanished, InAudience}
+	parts = slices.DeleteFunc(parts, func(part string) bool { return slices.Contains(known, part) })
+	return `(` + strings.Join(parts, ` AND `) + `)`
+}
 
 // Orphan is true if e, the alias of a row of ingest.events, is a comment or repost from release 0.6.0 whose
 // subject was gone at the upgrade (ADR 220).

@@ -239,7 +239,7 @@ var readerProbes = []probe{
 }
 
 // unprobed lists the exported names that hold no rule of their own.
-var unprobed = []string{"DatabaseTime", "EraseNow", "ReaderAdmitted"}
+var unprobed = []string{"DatabaseTime", "EraseNow", "ReaderAdmitted", "UnexpiredEvent", "VisibleGiven"}
 
 // requestedChannels is the value of @channels.
 var requestedChannels = []string{"lobby", "team", "deleted"}

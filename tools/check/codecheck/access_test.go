@@ -141,3 +141,43 @@ const sqlTimeout = "SELECT FROM ingest.timeouts_by_pubkey($1, $2)"`
 	require.Equal(t, []string{"sqlMuted", "isGone", "isBanned", "sqlBan", "sqlTimeout"},
 		declarationsNamingSanctions(t, []byte(source)))
 }
+
+// partOfLive matches a use of one part of access.Live.
+var partOfLive = regexp.MustCompile("NOT ` ?\\+ ?access\\.Hidden\\(|access\\.Unexpired|expires_at < 0\\) IS NOT TRUE")
+
+// partOfLiveUsers says why each file cannot use the whole rule.
+var partOfLiveUsers = map[string]string{
+	"services/ingest/internal/admin/importer/export.go":  "an export includes the request to vanish itself",
+	"services/ingest/internal/admin/moderation/event.go": "a moderator can restore a removed event",
+	"services/ingest/internal/write/events/erase.go":     "it finds rows to hide or erase",
+	"services/ingest/internal/write/events/summary.go":   "it reads the expiry of a row of ingest.replies",
+	"services/search/internal/page/related.go":           "it reads the expiry of a row of ingest.replies",
+	"services/search/internal/timeline/scan.go":          "it reads the expiry of a row of ingest.replies",
+	"services/search/internal/plan/sql.go":               "access.VisibleGiven adds the other parts",
+	"services/search/internal/plan/text.go":              "access.VisibleGiven adds the other parts",
+}
+
+func TestLive_IsSplitOnlyWhereAllowed(t *testing.T) {
+	root := os.DirFS(repo.Root(t))
+	skipped := regexp.MustCompile(`/(node_modules|testdata|testkit|fixture|\w+test)$`)
+	var found []string
+	for _, dir := range []string{"pkg", "services"} {
+		require.NoError(t, fs.WalkDir(root, dir, func(name string, entry fs.DirEntry, err error) error {
+			switch {
+			case err != nil:
+				return err
+			case entry.IsDir() && skipped.MatchString(name):
+				return fs.SkipDir
+			case path.Ext(name) != ".go" && path.Ext(name) != ".sql", strings.HasSuffix(name, "_test.go"):
+				return nil
+			}
+			source, err := fs.ReadFile(root, name)
+			if partOfLive.Match(source) {
+				found = append(found, name)
+			}
+			return err
+		}))
+	}
+	require.ElementsMatch(t, slices.Collect(maps.Keys(partOfLiveUsers)), found,
+		"use access.Live, access.VisibleEvent or workflow.live_events, or give the reason in partOfLiveUsers")
+}

@@ -69,6 +69,15 @@ $$;
 REVOKE ALL ON FUNCTION workflow.is_revoked FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION workflow.is_revoked TO apiary_workflow, apiary_ingest;
 
+-- The events that have neither expired nor vanished, as in access.Live. The service cannot read it.
+CREATE OR REPLACE VIEW workflow.live_events AS
+SELECT e.community_id, e.seq, e.id, e.pubkey, e.kind, e.channel_id, e.committed_at, e.in_thread, e.imported, e.body,
+    e.size, e.tag_keys
+FROM ingest.events e
+WHERE (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))
+    AND NOT EXISTS (SELECT FROM ingest.vanished v
+        WHERE v.community_id = e.community_id AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0);
+
 -- Directory
 -- =========
 
@@ -84,10 +93,9 @@ GRANT SELECT ON workflow.quotas TO apiary_workflow;
 -- profile is the body of the member's kind 0 event, or NULL.
 CREATE OR REPLACE VIEW workflow.channel_members AS
 SELECT m.community_id, m.channel_id, m.pubkey, m.role, m.added_at, (
-    SELECT e.body FROM ingest.events e WHERE e.community_id = m.community_id AND e.id = (
+    SELECT e.body FROM workflow.live_events e WHERE e.community_id = m.community_id AND e.id = (
         SELECT a.id FROM ingest.addresses a
-        WHERE a.community_id = m.community_id AND a.kind = 0 AND a.pubkey = m.pubkey AND a.d = '')
-        AND (e.expires_at < 0) IS NOT TRUE) AS profile
+        WHERE a.community_id = m.community_id AND a.kind = 0 AND a.pubkey = m.pubkey AND a.d = '')) AS profile
 FROM ingest.channel_members m;
 GRANT SELECT ON workflow.channel_members TO apiary_workflow;
 
@@ -130,8 +138,7 @@ SELECT d.key, d.community_id, d.id, d.channel_id, d.owner, d.version, d.trigger_
 FROM workflow.definitions d CROSS JOIN LATERAL (
     SELECT ch.h FROM ingest.channels ch
     WHERE ch.community_id = d.community_id AND ch.id = d.channel_id AND ch.deleted_at IS NULL OFFSET 0) AS ch
-WHERE EXISTS (SELECT FROM ingest.events e
-    WHERE e.community_id = d.community_id AND e.id = d.version AND (e.expires_at < 0) IS NOT TRUE OFFSET 0);
+WHERE EXISTS (SELECT FROM workflow.live_events e WHERE e.community_id = d.community_id AND e.id = d.version OFFSET 0);
 GRANT SELECT ON workflow.live_definitions TO apiary_workflow, apiary_ingest;
 
 -- The workflows that nothing can restore, because their event or their channel has been erased.
@@ -157,6 +164,5 @@ GRANT SELECT ON workflow.webhook_channels TO apiary_workflow;
 CREATE OR REPLACE VIEW workflow.live_webhook_threads AS
 SELECT t.webhook, t.key, t.root, t.resolved FROM workflow.webhook_threads t JOIN workflow.webhooks w ON w.id = t.webhook
 WHERE t.expires_at > now()
-    AND EXISTS (SELECT FROM ingest.events e
-        WHERE e.community_id = w.community_id AND e.id = t.root AND (e.expires_at < 0) IS NOT TRUE OFFSET 0);
+    AND EXISTS (SELECT FROM workflow.live_events e WHERE e.community_id = w.community_id AND e.id = t.root OFFSET 0);
 GRANT SELECT ON workflow.live_webhook_threads TO apiary_workflow;

@@ -3,14 +3,6 @@
 -- Messages
 -- ========
 
--- The events that have neither expired nor vanished, as in access.Live. Only other views read it.
-CREATE OR REPLACE VIEW workflow.live_events AS
-SELECT e.community_id, e.seq, e.id, e.pubkey, e.kind, e.channel_id, e.committed_at, e.in_thread, e.imported, e.body
-FROM ingest.events e
-WHERE (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))
-    AND NOT EXISTS (SELECT FROM ingest.vanished v
-        WHERE v.community_id = e.community_id AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0);
-
 -- The messages that can still cause a notification. edit is the body of the latest edit, and profile
 -- that of the author's kind 0 event. payer is the author, or its owner if it is an agent. The kinds
 -- are those of api.MessageKinds, and edits. It checks no reader's access.
@@ -22,14 +14,16 @@ SELECT e.community_id, e.seq, e.id, e.committed_at, e.in_thread, e.body,
         WHERE a.community_id = e.community_id AND a.pubkey = e.pubkey AND NOT a.provisional), e.pubkey) AS payer,
     (SELECT x.body FROM ingest.event_tags t
         CROSS JOIN LATERAL (
-            SELECT * FROM workflow.live_events x WHERE x.community_id = t.community_id AND x.seq = t.seq OFFSET 0) AS x
+            SELECT x.channel_id, x.body FROM workflow.live_events x
+            WHERE x.community_id = t.community_id AND x.seq = t.seq OFFSET 0) AS x
         WHERE t.key = (SELECT ingest.author_key(sha256(c.index_salt || 'e'::bytea || ingest.tag_key(e.id)))
                 FROM ingest.communities c WHERE c.id = e.community_id)
             AND t.community_id = e.community_id AND t.kind = 40003 AND x.channel_id = e.channel_id
         ORDER BY t.ord DESC LIMIT 1) AS edit,
     (SELECT p.body FROM ingest.addresses a
         CROSS JOIN LATERAL (
-            SELECT * FROM workflow.live_events p WHERE p.community_id = a.community_id AND p.id = a.id OFFSET 0) AS p
+            SELECT p.body FROM workflow.live_events p
+            WHERE p.community_id = a.community_id AND p.id = a.id OFFSET 0) AS p
         WHERE a.community_id = e.community_id AND a.kind = 0 AND a.pubkey = e.pubkey LIMIT 1) AS profile
 FROM workflow.live_events e
 CROSS JOIN LATERAL (
@@ -127,8 +121,9 @@ BEGIN
             (SELECT r.id FROM ingest.replies r WHERE r.community_id = community AND r.root_id = root
                 ORDER BY r.created_at DESC, r.id LIMIT 1000)
         ) AS q (id)
-        CROSS JOIN LATERAL (SELECT * FROM ingest.events e WHERE e.community_id = community AND e.id = q.id OFFSET 0) AS e
-        WHERE e.seq < upto AND (e.expires_at < 0) IS NOT TRUE
+        CROSS JOIN LATERAL (
+            SELECT * FROM workflow.live_events e WHERE e.community_id = community AND e.id = q.id OFFSET 0) AS e
+        WHERE e.seq < upto
     ), involved (pubkey, seq) AS (
         SELECT t.pubkey, t.seq FROM thread t
         UNION ALL
@@ -146,7 +141,9 @@ BEGIN
     ), 0)
     UNION
     SELECT p.pubkey FROM ingest.read_positions p
-    WHERE p.root_id = root AND p.channel_id = channel AND p.community_id > 0 AND p.rewound_at IS NOT NULL;
+    WHERE p.root_id = root AND p.channel_id = channel AND p.community_id > 0 AND p.rewound_at IS NOT NULL
+        -- A restored copy has the same channel IDs. Adding 0 keeps the planner on the index of root_id.
+        AND p.community_id + 0 = community;
 END
 $$;
 REVOKE ALL ON FUNCTION workflow.thread_followers FROM PUBLIC;

@@ -65,6 +65,9 @@ SELECT coalesce((SELECT status || ' ' || action FROM ingest.report_decisions
 	require.Equal(t, "resolved ban", status(userReport))
 	require.Equal(t, policy.Verdict{}, resolve("admin", emptyReport, "dismissed", "dismiss"))
 	require.Equal(t, 6, f.Count(`SELECT count(*) FROM ingest.moderation_actions WHERE report_id IS NOT NULL`))
+
+	f.Count(`UPDATE ingest.events SET expires_at = 1000 WHERE id = $1 RETURNING 1`, userReport.Event.ID[:])
+	require.Equal(t, moderation.ReportNotFound, resolve("admin", userReport, "dismissed", "dismiss"))
 }
 
 // Moderators must receive reports about channels that they cannot see, and the verdict must not

@@ -128,6 +128,8 @@ func TestPreviousRequired_RejectsUnknownReferences(t *testing.T) {
 	} {
 		require.Equal(t, want, message("bob", refs...).Message, refs)
 	}
+	h.Exec(`UPDATE ingest.events SET expires_at = 1000 WHERE community_id = $1 AND id = $2`, meta.ID[:])
+	require.Equal(t, want, message("bob", first).Message, "the event has expired")
 	h.mustSend("bob", nostr.KindJoinRequest) // commands need no previous tag
 }
 

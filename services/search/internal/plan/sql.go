@@ -12,7 +12,6 @@ import (
 // the driver's values.
 var (
 	// Conditions on event columns. A NULL list means no restriction.
-	unexpired     = access.Unexpired("e", "@now")
 	idMatches     = `(@ids::bytea[] IS NULL OR e.id = ANY (@ids::bytea[]))`
 	kindMatches   = `(@kinds::int[] IS NULL OR e.kind = ANY (@kinds::int[]))`
 	authorMatches = `(@authors::bytea[] IS NULL OR e.pubkey = ANY (@authors::bytea[]))`
@@ -167,7 +166,7 @@ func candidates(s Shape, src source, columns, limit string) string {
 		}
 		from = entries + " AS " + src.alias + src.scan
 	}
-	conditions := unexpired
+	conditions := access.UnexpiredEvent
 	if src.conditions != "" {
 		conditions = src.conditions + " AND " + conditions
 	}
@@ -208,24 +207,24 @@ func checks(s Shape) string {
 	if s.TopLevel {
 		c = append(c, "NOT e.in_thread")
 	}
+	known := []string{access.ReaderAdmitted, access.UnexpiredEvent} // the scan's WHERE clause has them
 	switch {
 	case s.Driver == DriverChannel, s.Driver == DriverText: // the driver checks the channel
+		known = append(known, access.ReadableEvent)
 	case s.Driver == DriverLog && s.Channel:
 		c = append(c, "e.channel_id = ANY ("+scopeIDs+")")
 	case s.Driver == DriverLog:
-		c = append(c, onGlobalTopic, access.ReadableEvent)
+		c = append(c, onGlobalTopic)
 	case s.Channel:
 		c = append(c, access.ReadableInChannels)
-	default:
-		c = append(c, access.ReadableEvent)
 	}
-	if !s.Channel {
-		c = append(c, access.InGuestScope)
+	if s.Channel { // the event is in one of the filter's readable channels
+		known = append(known, access.ReadableEvent, access.InGuestScope)
 	}
-	if s.Audience {
-		c = append(c, access.InAudience)
+	if !s.Audience { // no kind that the filter can match has an audience
+		known = append(known, access.InAudience)
 	}
-	c = append(c, access.NotVanished)
+	c = append(c, access.VisibleGiven(known...))
 	return strings.Join(c, "\n            AND ")
 }
 

@@ -161,8 +161,8 @@ alternatives AS MATERIALIZED (
         ) AS e
         WHERE ` + access.ReadableEvent + ` OFFSET 0
     ) AS k` + lookupBySeq + `{checks}
-    WHERE ` + access.ReaderAdmitted + ` AND ` + unexpired + ` AND ` + idMatches + ` AND ` + authorMatches + `
-        AND ` + isCurrent + ` AND ` + afterCursor + `
+    WHERE ` + access.ReaderAdmitted + ` AND ` + access.UnexpiredEvent + ` AND ` + idMatches + `
+        AND ` + authorMatches + ` AND ` + isCurrent + ` AND ` + afterCursor + `
     LIMIT @limit
 )
 (SELECT created_at, id, edit_id, size, ` + score + `, NULL::bigint, NULL::bigint

@@ -80,7 +80,7 @@ LEFT JOIN LATERAL (
         CROSS JOIN ingest.events_by_seq(@community, t.seq) AS x
         WHERE t.key = (SELECT ingest.index_key(@community, 'e', ingest.tag_key(e.id))) AND t.community_id = @community
             AND t.kind = 40003 AND t.ord >= ingest.ord(greatest(e.created_at - 86400, 0), '\xffffffffffffffff')
-            AND x.channel_id = e.channel_id AND NOT `+access.Hidden("x")+`
+            AND x.channel_id = e.channel_id AND `+access.Live("@community", "x", access.DatabaseTime)+`
             AND (x.pubkey = e.pubkey OR x.pubkey = `+access.OwnerOf("@community", "e.pubkey")+`)
         ORDER BY t.ord DESC FETCH FIRST ROW WITH TIES
     ) AS x ORDER BY x.id LIMIT 1

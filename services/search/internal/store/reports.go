@@ -110,7 +110,7 @@ var sqlReports = stmt.Query[reportsArgs, commitlog.JSON](`
 WITH newest AS MATERIALIZED (
     SELECT e.created_at, e.id, e.pubkey, e.size FROM ingest.events e
     WHERE e.community_id = @community AND e.kind = 1984 AND e.ord >= 0 AND e.channel_id IS NULL
-        AND `+access.Unexpired("e", "@now")+`
+        AND `+access.Live("@community", "e", "@now")+`
     ORDER BY e.ord DESC LIMIT @max_scanned
 ), reporter AS MATERIALIZED (
     SELECT k.pubkey,

@@ -43,7 +43,7 @@ LEFT JOIN ingest.channel_members_by_key(@community, c.id, @key) AS m ON true
 WHERE c.community_id = @community AND c.h = @h AND c.deleted_at IS NULL`)
 
 var sqlStored = stmt.Query2[tenant.ID, nostr.ID, bool](`
-SELECT EXISTS (SELECT FROM ingest.events_by_id($1, $2) AS e WHERE NOT ` + access.Hidden("e") + `)`)
+SELECT EXISTS (SELECT FROM ingest.events_by_id($1, $2) AS e WHERE ` + access.Live("$1", "e", access.DatabaseTime) + `)`)
 
 const (
 	errNoChannel      rejection = "its channel was not imported"

@@ -26,7 +26,7 @@ import (
 
 var sqlReport = stmt.Query2[tenant.ID, nostr.ID, commitlog.JSON](`
 SELECT e.body FROM ingest.events e
-WHERE e.community_id = $1 AND e.id = $2 AND e.kind = 1984 AND NOT ` + access.Hidden("e"))
+WHERE e.community_id = $1 AND e.id = $2 AND e.kind = 1984 AND ` + access.Live("$1", "e", access.DatabaseTime))
 
 // sqlDefaultTimeout returns the end of the user's active timeout, or else 24 hours from now. The buzz
 // CLI cannot put an expiration on a resolution, and imposes the timeout separately.

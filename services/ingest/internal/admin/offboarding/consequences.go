@@ -92,7 +92,8 @@ var sqlOrphans = stmt.Query[orphanArgs, orphanRow](withLeavers+`, owned (type, i
     UNION
     SELECT 'workflow', d.id::text, d.name, d.channel_id FROM workflow.definitions d
     WHERE d.community_id = @community AND public.whole_community(d.community_id) AND d.owner = ANY (`+leaverKeys+`)
-        AND EXISTS (SELECT FROM ingest.events_by_id(@community, d.version) AS e WHERE NOT `+access.Hidden("e")+`)
+        AND EXISTS (SELECT FROM ingest.events_by_id(@community, d.version) AS e
+            WHERE `+access.Live("@community", "e", access.DatabaseTime)+`)
 )
 SELECT o.type, coalesce(o.id, ch.h) AS id, coalesce(o.name, ch.name) AS name,
     CASE WHEN o.type = 'channel' THEN '' ELSE coalesce(ch.name, '') END AS channel_name

@@ -30,7 +30,8 @@ JOIN ingest.channels_by_h(q.community_id, q.h) AS c ON c.previous_required
 WHERE EXISTS (
     SELECT FROM (
         SELECT e.channel_id, e.kind FROM ingest.events e
-        WHERE e.community_id = q.community_id AND e.id BETWEEN q.low AND q.high AND NOT `+access.Hidden("e")+`
+        WHERE e.community_id = q.community_id AND e.id BETWEEN q.low AND q.high
+            AND `+access.Live("q.community_id", "e", access.DatabaseTime)+`
         OFFSET 0
     ) AS e
     WHERE e.channel_id = c.id AND e.kind <> ALL (@restricted_kinds::integer[]))`, stmt.Uses("events_id"))
