@@ -66,6 +66,26 @@ test("people and channels beyond the first page are found", async ({ owner, newP
   });
 
   const asksFor = (kind: number) => requests.filter(({ kinds }) => (kinds as number[])?.includes(kind));
+  await test.step("a hidden tab asks who is online only when it is shown", async () => {
+    const setVisibility = (value: string) =>
+      page.evaluate((value) => {
+        Object.defineProperty(document, "visibilityState", { value, configurable: true });
+        document.dispatchEvent(new Event("visibilitychange"));
+      }, value);
+    const lookups = () => asksFor(Kind.Presence).filter(({ limit }) => limit !== 0).length;
+    const before = lookups();
+    await setVisibility("hidden");
+    await page.context().setOffline(true);
+    await expect(page.getByText("Reconnecting")).toBeVisible();
+    await openAs(await newPage(), zoe);
+    await page.context().setOffline(false);
+    await expect(page.getByText(/Reconnecting|Catching up/)).toBeHidden();
+    expect(lookups()).toBe(before);
+    await setVisibility("visible");
+    await expect(page.getByRole("row", { name: /Online/ })).toBeVisible();
+    expect(lookups()).toBe(before + 1);
+  });
+
   expect([...asksFor(13534), ...asksFor(39002)]).toEqual([]);
   for (const filter of asksFor(Kind.Presence))
     expect(((filter.authors ?? filter["#p"]) as string[]).length).toBeLessThanOrEqual(50);

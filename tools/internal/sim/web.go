@@ -73,7 +73,8 @@ func NewWeb(u *User) *Web { return &Web{Browser: &Browser{User: u}} }
 // Start does what the web app does when it loads, except for opening a channel.
 func (w *Web) Start(ctx context.Context) error {
 	lookUpPeers := func(ctx context.Context) error { return w.lookUp(ctx, w.Peers) }
-	return wait.Steps(ctx, w.ListChannels, w.subscribeAll, lookUpPeers, w.announce, w.refresh, w.listGroups)
+	return wait.Steps(ctx, w.ListChannels, w.subscribeAll, lookUpPeers, w.announce, w.loadPresence, w.refresh,
+		w.listGroups)
 }
 
 // Attach puts the app in the state that follows Start, without its reads. The caller sets Channels.
@@ -81,9 +82,12 @@ func (w *Web) Attach(ctx context.Context) error {
 	return wait.Steps(ctx, w.StartSession, w.subscribeAll, w.announce)
 }
 
-// Reconnect follows a short absence. Live delivery comes first.
+// Reconnect follows a short absence. Live delivery comes first. Only a visible tab loads what is on screen.
 func (w *Web) Reconnect(ctx context.Context) error {
-	return wait.Steps(ctx, w.Resume, w.announce, w.refresh, w.reloadPage)
+	if err := wait.Steps(ctx, w.Resume, w.announce, w.refresh); err != nil || w.visible.Load() == nil {
+		return err
+	}
+	return wait.Steps(ctx, w.loadPresence, w.reloadPage)
 }
 
 // Show brings the tab to the foreground with a channel that it has loaded. It makes no request.
@@ -115,7 +119,7 @@ func (w *Web) Wake(ctx context.Context) error {
 	for _, sub := range w.subs {
 		sub.cursor.Store("")
 	}
-	return wait.Steps(ctx, w.Resume, w.announce, w.refresh, w.listGroups, w.ListChannels)
+	return wait.Steps(ctx, w.Resume, w.announce, w.loadPresence, w.refresh, w.listGroups, w.ListChannels)
 }
 
 // Resume waits until all subscriptions have caught up from their cursors.
@@ -209,13 +213,15 @@ func (w *Web) announce(ctx context.Context) error {
 	})
 }
 
-// refresh reads what a resumed subscription does not replay: presence, the user's role and unread counts.
-func (w *Web) refresh(ctx context.Context) error {
-	if len(w.Peers) > 0 {
-		if err := w.Stored(ctx, Filter{"kinds": []int{20001}, "authors": w.watched()}); err != nil {
-			return err
-		}
+func (w *Web) loadPresence(ctx context.Context) error {
+	if len(w.Peers) == 0 {
+		return nil
 	}
+	return w.Stored(ctx, Filter{"kinds": []int{20001}, "authors": w.watched()})
+}
+
+// refresh reads what a resumed subscription does not replay: the user's role and unread counts.
+func (w *Web) refresh(ctx context.Context) error {
 	if err := w.Call(ctx, http.MethodGet, "/api/members?pubkey="+w.me(), nil, nil); err != nil {
 		return err
 	}

@@ -20,6 +20,8 @@ const displayed = new Map<string, number>();
 let watched: string[] = [];
 /** The watched keys whose presence has been loaded. */
 const loaded = new Set<string>();
+/** Whether the subscription for the watched keys has started. */
+let started = false;
 let unsubscribe: (() => unknown) | undefined;
 
 function statusOf(event: Event): [string, boolean] {
@@ -27,8 +29,10 @@ function statusOf(event: Event): [string, boolean] {
   return [fromRelay ? tagValue(event, "p") : event.pubkey, event.content !== "offline"];
 }
 
-async function load(authors: string[]) {
-  if (authors.length === 0) return;
+/** Loads the presence that is missing. A hidden tab waits, so that it adds less to a reconnect storm. */
+export async function loadPresence() {
+  const authors = watched.filter((key) => !loaded.has(key));
+  if (authors.length === 0 || !started || document.visibilityState !== "visible") return;
   const events = await queryStored({ kinds: [Kind.Presence], authors });
   for (const key of authors) if (watched.includes(key)) loaded.add(key);
   useOnline.setState(Object.fromEntries([...authors.map((key) => [key, false]), ...events.map(statusOf)]));
@@ -42,7 +46,7 @@ function update() {
   useOnline.setState(Object.fromEntries(dropped.map((key) => [key, false])));
   watched = keys;
   const previous = unsubscribe;
-  let started = false;
+  started = false;
   unsubscribe =
     keys.length === 0
       ? undefined
@@ -55,7 +59,7 @@ function update() {
           onCaughtUp: () => {
             if (started) loaded.clear(); // changes are not replayed after a reconnect
             started = true;
-            load(keys.filter((key) => !loaded.has(key))).catch(console.warn);
+            loadPresence().catch(console.warn);
           },
         });
   previous?.();

@@ -5,6 +5,7 @@ import { batch } from "../relay/batch";
 import { isOnline } from "../relay/socket";
 import { invalidateHistories, onCaughtUp } from "./messages";
 import { lookUpAgain, usePeople } from "./people";
+import { loadPresence } from "./presence";
 
 /** The minimum time between two refreshes that returning to the window causes. */
 const returnIntervalMs = 60_000;
@@ -57,4 +58,5 @@ export function keepFresh() {
   });
   addEventListener("focus", onReturn);
   document.addEventListener("visibilitychange", onReturn);
+  document.addEventListener("visibilitychange", () => loadPresence().catch(console.warn));
 }

@@ -31,6 +31,7 @@ const (
 	opBan           = "Ban a member"
 	opReconnect     = "Everybody reconnects, per client"
 	opReconnectMore = "The same with twice as many online"
+	opReconnectOpen = "The same with every tab visible"
 	opConverse      = "Start a conversation"
 	// searchPrefix starts the name of every search.
 	searchPrefix = "Search"
@@ -329,5 +330,8 @@ func (r *run) storms(ctx context.Context) {
 	r.crowd = append(r.crowd, more...)
 	r.settle(ctx)
 	storm(opReconnectMore)
+	each(r.crowd, 4, func(a *client) { a.openEveryone(ctx, "") })
+	r.settle(ctx)
+	storm(opReconnectOpen)
 	each(r.crowd, 64, (*client).Disconnect)
 }
