@@ -120,9 +120,12 @@ func testStateMatchesChannel(t *testing.T, c *e2e.Cluster) {
 
 func testGitEventsAreGlobal(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	h := newChannel(t, c, nostrtest.Tag("private"))
+	h := newChannel(t, c)
 	request := h.mustPublish(h.owner, nostr.KindGitPullRequest)
 	h.mustPublish(h.owner, nostr.KindText) // stays in the channel
+	h.mustPublish(h.owner, nostr.KindEditMetadata, nostrtest.Tag("private"))
+	h.requireRejected("invalid: the whole community reads this kind, so its h tag must name an open channel",
+		h.owner, nostr.KindGitIssue)
 	require.Equal(t, []string{request.ID.String()}, ids(h.dial("outsider").Query(byAuthor(user(t, "owner")))))
 }
 

@@ -132,7 +132,10 @@ func (s *server) stop() {
 	require.NoError(s.t, s.cmd.Process.Signal(syscall.SIGINT))
 	s.output.Wait()
 	require.NoError(s.t, s.cmd.Wait(), s.stderr.String())
-	require.Empty(s.t, s.stderr.String(), "unexpected warnings")
+	for line := range strings.Lines(s.stderr.String()) {
+		// On a slow machine, the event of "apiary client ping" expires during the test.
+		require.Contains(s.t, line, `"what":"expired events"`, "unexpected warning")
+	}
 }
 
 // kill sends SIGKILL.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,7 +23,7 @@ import (
 //nolint:forbidigo // the test binary stands in for apiary
 func TestMain(m *testing.M) {
 	if status, isHelper := helper.Main(context.Background(), os.Args); isHelper {
-		os.Exit(status)
+		syscall.Exit(status) // under "make coverage", os.Exit would add a warning to the program's output
 	}
 	m.Run()
 }

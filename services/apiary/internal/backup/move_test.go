@@ -239,6 +239,7 @@ DELETE FROM ingest.group_channels`)
 	// A restore keeps the escrowed key, which is bound to the UUID, but ends the session.
 	restored := newRelay(t, pgtest.Empty(t))
 	require.NoError(t, restored.restore(target.backup("")))
+	restored.exec(`UPDATE ingest.communities SET hold_changed_at = DEFAULT`) // a restore restarts the trash's period
 	got := restored.digests()
 	for name := range want {
 		require.Equal(t, name != "ingest.people" && name != "ingest.leases", got[name] == want[name], name)
