@@ -360,6 +360,8 @@ func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
 	require.Len(t, alone.Threads, 1)
 	require.Equal(t, len(replies), alone.Threads[0].Replies)
 	require.Equal(t, []nostr.PubKey{root.PubKey}, alone.Threads[0].Participants)
+	ofReply := page(api.HistoryRequest{Timeline: f.top, Around: replies[7].ID, Limit: 1})
+	require.Equal(t, []nostr.ID{root.ID}, idsOf(ofReply.Messages))
 
 	// A channel of one's own gives no access to another one's thread or messages.
 	outsider := f.client("outsider")
@@ -368,6 +370,7 @@ func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
 	own := api.Timeline{Channel: created.Channel}
 	for _, req := range []api.HistoryRequest{
 		{Timeline: f.top}, {Timeline: own, Around: root.ID}, {Timeline: own, Around: messages[2].ID},
+		{Timeline: own, Around: replies[7].ID},
 	} {
 		_, err := outsider.Timeline(t.Context(), req)
 		require.ErrorIs(t, err, sdk.ErrNotFound)

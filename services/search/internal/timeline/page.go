@@ -51,14 +51,21 @@ type anchorRow struct {
 }
 
 // sqlAnchor returns the position of an event or a placeholder in a channel, and the root of @thread. Each is NULL
-// if it is missing or hidden. It returns no row if the channel is.
+// if it is missing or hidden. It returns no row if the channel is. On the top level, a reply has the position of its
+// thread, so that a client can find a thread that the reply's tags do not name.
 var sqlAnchor = stmt.Query[anchorArgs, anchorRow](access.ReaderCTE+`
 SELECT ch.id AS channel_id, anchor.arrived_at, anchor.seq, (
     SELECT e.body FROM ingest.events_by_id(@community, nullif(@thread::bytea, '')) AS e
     WHERE e.channel_id = ch.id AND `+access.VisibleInChannel+`) AS root
 FROM ingest.channels_by_h(@community, @channel) AS ch
 LEFT JOIN LATERAL (
-    SELECT `+arrival+` AS arrived_at, e.seq FROM ingest.events_by_id(@community, nullif(@id::bytea, '')) AS e
+    SELECT coalesce(thread.arrived_at, `+arrival+`) AS arrived_at, coalesce(thread.seq, e.seq) AS seq
+    FROM ingest.events_by_id(@community, nullif(@id::bytea, '')) AS e
+    LEFT JOIN LATERAL (
+        SELECT place.arrived_at, place.seq FROM ingest.replies_by_id(@community, e.id) AS reply
+        CROSS JOIN ingest.reply_counts_by_id(@community, reply.root_id) AS place
+        WHERE e.in_thread AND @thread::bytea = '' OFFSET 0
+    ) AS thread ON true
     WHERE e.channel_id = ch.id AND `+access.VisibleInChannel+`
     UNION ALL
     SELECT place.arrived_at, place.seq FROM ingest.reply_counts_by_id(@community, nullif(@id, '')) AS place
