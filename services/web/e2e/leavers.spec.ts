@@ -44,3 +44,14 @@ test("a channel's owner sees a deactivated owner, and removes them", async ({ ow
   await chooseFromMenu(button(page, "Manage Ada"), "Remove from channel");
   await expect(seat).toBeHidden();
 });
+
+test("someone who is already banned can be offboarded", async ({ owner, newPage }) => {
+  const ben = await owner.addMember("Ben");
+  await owner.publish(Kind.Ban, { p: ben.pubkey });
+  const page = await openAs(await newPage(), owner);
+  await openAdmin(page, "Members");
+  await page.getByRole("radiogroup").getByText("Deactivated").click();
+  await button(page, "Offboard Ben").click();
+  await submitDialog(page, "Offboard", { Reason: "Left the company" });
+  await expect(page.getByRole("row", { name: "Ben" })).toContainText("Left the company");
+});

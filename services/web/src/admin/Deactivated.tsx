@@ -1,4 +1,4 @@
-import { Button, NativeSelect, Text } from "@mantine/core";
+import { Button, Group, NativeSelect, Text } from "@mantine/core";
 import { ShieldCheck } from "lucide-react";
 import { Kind } from "../relay/events";
 import { reload, useApi } from "../relay/http";
@@ -13,6 +13,7 @@ import { DataTable } from "../ui/DataTable";
 import { formatDateTime, humanize } from "../ui/format";
 import { Person } from "../ui/people";
 import { Async, Empty } from "../ui/states";
+import { openOffboard } from "./offboard";
 
 /** The relay's limit on the length of the list. */
 const limit = 500;
@@ -33,7 +34,7 @@ export function Deactivated() {
               Name: ({ pubkey }) => <Person pubkey={pubkey} />,
               "Role and channels": fate,
               Reason: ({ ban_reason }) => ban_reason,
-              Actions: (ban) => <Reactivate ban={ban} />,
+              Actions: (ban) => <Actions ban={ban} />,
             }}
           />
           {length === limit && (
@@ -51,7 +52,7 @@ function fate({ removed, removal_at, ban_expires_at }: Restriction) {
   return ban_expires_at ? `${state}. Deactivated until ${formatDateTime(ban_expires_at)}` : state;
 }
 
-function Reactivate({ ban }: { ban: Restriction }) {
+function Actions({ ban }: { ban: Restriction }) {
   const { name } = useProfile(ban.pubkey);
   const isOwner = useMyRole() === "owner";
   if (ban.rank === "owner") return <Text c="dimmed">Ask the operator</Text>;
@@ -72,9 +73,19 @@ function Reactivate({ ban }: { ban: Restriction }) {
       },
     });
   return (
-    <Button size="xs" variant="default" aria-label={`Reactivate ${name}`} onClick={confirm}>
-      Reactivate
-    </Button>
+    <Group gap="xs" wrap="nowrap">
+      <Button size="xs" variant="default" aria-label={`Reactivate ${name}`} onClick={confirm}>
+        Reactivate
+      </Button>
+      <Button
+        size="xs"
+        variant="default"
+        aria-label={`Offboard ${name}`}
+        onClick={() => openOffboard(ban.pubkey, name)}
+      >
+        Offboard
+      </Button>
+    </Group>
   );
 }
 
