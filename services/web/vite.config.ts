@@ -27,10 +27,22 @@ const workerLicenses: Plugin = {
   },
 };
 
+/**
+ * Removes Mantine's imports without names, which have no effect. The bundler takes those of a later script
+ * for a cycle, and then puts its helpers in a script that delays the first screen by a round trip.
+ */
+const dropEmptyImports: Plugin = {
+  name: "drop-empty-imports",
+  transform: {
+    filter: { id: /@mantine\/core\/esm\// },
+    handler: (code) => code.replace(/^import '\.[^']+\.mjs';$/gm, ""),
+  },
+};
+
 export default defineConfig({
   base: "./", // the relay may be served under a path prefix
   logLevel: "warn",
-  plugins: [supportedBrowsers, precompress, workerLicenses],
+  plugins: [supportedBrowsers, dropEmptyImports, precompress, workerLicenses],
   build: {
     outDir: "../gateway/internal/webapp/dist/app",
     target,

@@ -180,6 +180,11 @@ test("a channel with 50,000 messages needs little JavaScript and a bounded DOM",
   console.log(`first screen: ${scriptBytes} bytes of gzipped JavaScript`);
   expect(scriptBytes).toBeGreaterThan(0);
   expect(scriptBytes).toBeLessThan(300_000);
+  // A script that the first one imports costs another round trip.
+  const source = await page
+    .locator("script[src]")
+    .evaluate(async ({ src }: HTMLScriptElement) => (await fetch(src)).text());
+  expect(source.match(/\b(from|import)"\.\/[^"]+/g)).toBeNull();
 
   // Each page is held back until the list is at rest. Measuring new rows moves the position.
   const held: Route[] = [];
