@@ -32,7 +32,7 @@ async function writeTo(from: Client, to: Client, text: string) {
 /** Returns a list that receives the text that is added to any polite live region. */
 async function listen() {
   const heard: string[] = [];
-  await page.exposeFunction("hear", (text: string) => heard.push(text));
+  await page.exposeFunction("hear", (text: string) => heard.push(...text.split("\n")));
   await page.evaluate(() => {
     const report = ({ target, addedNodes }: MutationRecord) => {
       if (!(target as Element).closest("[aria-live=polite], [role=status]")) return;
@@ -69,6 +69,32 @@ test("mentions and direct messages elsewhere are spoken, unless the channel is m
   await sam.publish(Kind.Chat, { h: "sales", p: owner.pubkey }, "@Maya look");
   await writeTo(sam, owner, "psst");
   await expect.poll(() => heard).toEqual(["Sam in #sales: @Maya look", "Sam in a direct message: psst"]);
+});
+
+test("beside an open thread, the channel's messages are spoken with their place", async () => {
+  const root = ids[0] as string;
+  await page.goto(`${sam.origin}/#/channels/${h}/${root}`);
+  await expect(message(page, "apples")).toHaveCount(2);
+  const heard = await listen();
+  await sam.publish(Kind.Chat, { h }, "outside");
+  await sam.publish(Kind.Chat, { h, e: [root, "", "reply"] }, "inside");
+  await sam.publish(Kind.Chat, { h, e: [root, "", "reply"], broadcast: "1" }, "both");
+  await expect.poll(() => heard).toEqual(["Sam in #general: outside", "Sam: inside", "Sam: both"]);
+});
+
+test("the focus outlasts archiving, the trash and a ban", async ({ owner, newPage }) => {
+  for (const name of [h, "sales"]) await owner.publish(Kind.PutUser, { h: name, p: sam.pubkey });
+  const page = await openAs(await newPage(), sam);
+  await expect(message(page, "plums")).toBeVisible();
+  await composer(page).press("a");
+  await owner.publish(Kind.EditMetadata, { h, archived: "true" });
+  await expect(page.locator(".message:focus")).toBeVisible();
+  await link(page, "sales").press("Enter");
+  await expect(composer(page)).toBeFocused();
+  await owner.publish(Kind.DeleteChannel, { h: "sales" });
+  await expect(page.getByRole("heading", { name: "Channel", exact: true })).toBeFocused();
+  await owner.publish(Kind.Ban, { p: sam.pubkey });
+  await expect(page.locator(".welcome h1")).toBeFocused();
 });
 
 test("a row is named by its author and text, and only the current row has buttons", async () => {

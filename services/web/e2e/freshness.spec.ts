@@ -215,6 +215,21 @@ test("a reply appears live in its thread, whatever its tags", async ({ owner, ne
   await expect(pane(fresh, "Thread").locator("[aria-current]")).toContainText("to a live reply");
 });
 
+test("a link finds a nested reply whose ancestors were deleted", async ({ owner, newPage }) => {
+  const root = await owner.publish(Kind.Chat, { h }, "question");
+  const parent = await owner.publish(Kind.Chat, replyTo(root), "parent");
+  for (const [broadcast, reply, e] of [
+    ["0", await owner.publish(Kind.Chat, replyTo(parent), "nested 0"), parent],
+    ["1", await owner.publish(Kind.Chat, { ...replyTo(parent), broadcast: "1" }, "nested 1"), root],
+  ] as const) {
+    await owner.publish(Kind.Deletion, { h, e });
+    const page = await openAs(await newPage(), owner);
+    await page.goto(`${owner.origin}/#/m/${reply}`);
+    await expect(pane(page, "Thread").locator("[aria-current]")).toContainText(`nested ${broadcast}`);
+    expect(page.url()).toContain(root);
+  }
+});
+
 /** Returns the actions of other people on a channel. Each takes a random number, and can be refused. */
 function randomActions(owner: Client, people: Client[], root: string) {
   const messages = [{ id: root, author: people[0] as Client }];

@@ -2,13 +2,14 @@ import "./reading.css";
 import { ActionIcon, Loader, Text } from "@mantine/core";
 import { ArrowDown, MessagesSquare, Trash2 } from "lucide-react";
 import { useEffect, useMemo, useRef, useState } from "react";
+import useSWR from "swr";
 import { Virtualizer, type VirtualizerHandle } from "virtua";
 import { Link, Redirect } from "wouter";
 import { type Event, Kind } from "../relay/events";
 import { me } from "../relay/session";
 import { type Channel, channelPath } from "../state/channels";
 import { messagePath } from "../state/links";
-import { useHistory } from "../state/pages";
+import { fetchRoot, useHistory } from "../state/pages";
 import { Reading } from "../state/reading";
 import { mayRefresh } from "../state/refresh";
 import { isKeyNotice } from "../state/retired";
@@ -68,12 +69,16 @@ export function MessageList(props: ListProps) {
   useEffect(() => {
     if (isEmpty && mayRefresh()) void view.history.check([]);
   }, [isEmpty, view]);
-  useSpokenArrivals(view.history.scope, view.rows);
+  useSpokenArrivals(view.history.scope, view.rows, Boolean(props.openThread));
   // A link to a reply that names only its parent takes that parent for the thread.
   const [first] = view.rows;
-  const outer = first && first.id === thread && threadRoot(first);
-  if (outer)
-    return <Redirect to={channelPath(channel.id, outer) + messagePath(target ?? first.id)} replace />;
+  const outer = first && first.id === thread ? threadRoot(first) : undefined;
+  const isAbsent = !outer && view.opening?.row === target && !view.rows.some(({ id }) => id === target);
+  const { data: root = outer } = useSWR(isAbsent && target ? ["root", target] : null, ([, id]) =>
+    fetchRoot(channel.id, id),
+  );
+  if (root && root !== thread)
+    return <Redirect to={channelPath(channel.id, root) + messagePath(target ?? thread ?? root)} replace />;
   return (
     <Async result={{ data: view.opening, error: view.error, mutate: view.history.retry }}>
       {({ serial, row }) => {
@@ -194,7 +199,9 @@ function Rows({
     </div>
   );
   return (
-    <div className="pane message-list">
+    // The role makes a screen reader pass on the arrow keys. It would otherwise read each
+    // row's name, text and buttons.
+    <div className="pane message-list" role="application" aria-label="Messages">
       <UnreadBar history={history} />
       {!atEnd && (
         <ActionIcon
@@ -214,7 +221,6 @@ function Rows({
         ref={scroller}
         className="messages"
         role="log"
-        aria-label="Messages"
         aria-live="off" // scrolling adds rows too, so useSpokenArrivals speaks the new ones
         {...focus.handlers}
       >

@@ -48,7 +48,7 @@ export function useSentence(event: Event, edit?: Event, place?: string): string 
 
 interface Queued {
   event: Event;
-  /** Whether the message is in a channel or thread that is not on screen. */
+  /** Whether the message is in a channel or thread other than the one being read. */
   isElsewhere: boolean;
 }
 
@@ -64,18 +64,19 @@ export function speak(event: Event, isElsewhere: boolean) {
   useQueue.setState([...queueWithout(event), { event, isElsewhere }].slice(-maxQueued), true);
 }
 
-/** Speaks other people's messages as they arrive in a list. */
-export function useSpokenArrivals(scope: Scope, rows: Event[]) {
+/** Speaks other people's messages as they arrive in a list. isAside is set for the channel of an open thread. */
+export function useSpokenArrivals(scope: Scope, rows: Event[], isAside: boolean) {
   /** The latest replies whose thread only a page can reveal. */
   const unplaced = useRef<Event[]>([]);
   useEffect(
     () =>
       onChannelEvent((event) => {
         if (tagValue(event, "h") !== scope.channel || event.pubkey === me() || isNotice(event)) return;
-        if (isRowOf(event, scope)) speak(event, false);
-        else if (!knownRoot(event)) unplaced.current = [...unplaced.current, event].slice(-maxQueued);
+        const isPlaced = Boolean(knownRoot(event));
+        if (isRowOf(event, scope)) speak(event, isAside && isPlaced);
+        else if (!isPlaced) unplaced.current = [...unplaced.current, event].slice(-maxQueued);
       }),
-    [scope],
+    [scope, isAside],
   );
   useEffect(() => {
     const placed = unplaced.current.filter(({ id }) => rows.some((row) => row.id === id));

@@ -49,8 +49,17 @@ export async function fetchOutcomes(rows: Event[]): Promise<Event[]> {
   return filters.length > 0 ? query(...filters) : [];
 }
 
+const topLevelKinds = [...rowKinds, Kind.MessageEdit, Kind.SystemMessage];
+
+/** Asks the relay for the thread of a reply. On the top level, a reply as the anchor selects its root. */
+export async function fetchRoot(channel: string, reply: string): Promise<string | undefined> {
+  const body = { channel, around: reply, kinds: topLevelKinds, limit: 1 };
+  const { threads } = await api("POST /api/history", { body });
+  return threads.find(({ root }) => root !== reply)?.root;
+}
+
 async function fetchPage({ channel, thread }: Scope, anchor: Anchor): Promise<Page> {
-  const kinds = thread ? rowKinds : [...rowKinds, Kind.MessageEdit, Kind.SystemMessage];
+  const kinds = thread ? rowKinds : topLevelKinds;
   const before = feedOf(channel).timeline;
   const { messages, placeholders, threads, related, has_older, has_newer } = await api("POST /api/history", {
     body: { channel, thread, kinds, limit: pageSize, ...anchor },

@@ -199,7 +199,8 @@ export function Welcome({
     <main className="welcome">
       <Stack className="card">
         <Stack align="center" ta="center" gap={6} mb="xs">
-          <img src={logo} alt="" width={48} height={48} />
+          {/* Orca does not speak a focused heading that is a new screen's first content. */}
+          <img src={logo} alt="Apiary" width={48} height={48} />
           <Title fz={22} mt="xs">
             {title}
           </Title>
