@@ -26,6 +26,11 @@ func TestParse_RejectsAnAlteredCode(t *testing.T) {
 	_, err = recovery.Parse(base64.RawURLEncoding.EncodeToString([]byte(altered)))
 	require.ErrorIs(t, err, recovery.ErrMalformed)
 
+	_, err = recovery.Parse(text + "\n")
+	require.NoError(t, err)
+	_, err = recovery.Parse(text + strings.Repeat("\n", 2048))
+	require.ErrorIs(t, err, recovery.ErrMalformed, "only the length is wrong")
+
 	forged, err := wire.DecodeEvent(raw, wire.Limits{})
 	require.NoError(t, err)
 	forged.Sig[63] ^= 1

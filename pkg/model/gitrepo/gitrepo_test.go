@@ -1,6 +1,7 @@
 package gitrepo_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
 func parse(name string, rules ...string) (gitrepo.Announcement, error) {
@@ -95,4 +97,21 @@ func TestRules_CheckDeniesUnknownRole(t *testing.T) {
 	rules := gitrepo.Rules{{Pattern: "refs/heads/main", MinRole: "maintainer"}}
 	update := gitrepo.Update{Ref: "refs/heads/main", New: "1"}
 	require.ErrorContains(t, rules.Check(gitrepo.Owner, update), "unknown role")
+}
+
+func TestParseAnnouncement_LimitsTags(t *testing.T) {
+	rule := nostr.Tag{gitrepo.ProtectTag, "refs/heads/main", "no-delete"}
+	full := append(slices.Repeat(nostr.Tags{rule}, 50), nostr.Tag{"d", "tools"}, nostr.Tag{kind.RepositoryChannelTag, "a"})
+	parse := func(tag nostr.Tag) error {
+		_, err := gitrepo.ParseAnnouncement(&nostr.Event{Kind: 30617, Tags: append(slices.Clone(full), tag)})
+		return err
+	}
+	require.NoError(t, parse(nostr.Tag{gitrepo.DefaultBranchTag, "main"}))
+	for want, tag := range map[string]nostr.Tag{
+		"at most 50":    rule,
+		"needs one":     {kind.RepositoryChannelTag, "b"},
+		"a branch name": {gitrepo.DefaultBranchTag, strings.Repeat("a", gitrepo.MaxRefLength)},
+	} {
+		t.Run(want, func(t *testing.T) { require.ErrorContains(t, parse(tag), want) })
+	}
 }

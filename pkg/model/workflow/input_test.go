@@ -1,6 +1,7 @@
 package workflow_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -176,5 +177,40 @@ func TestCheckChannel_RejectsOtherChannels(t *testing.T) {
 	} {
 		err := mustParse(t, withStep("action: send_message, text: x, channel: '"+channel+"'")).CheckChannel("ops")
 		require.Equal(t, ok, err == nil, channel)
+	}
+}
+
+func TestInputs_AreBounded(t *testing.T) {
+	for want, tt := range map[string]struct {
+		limit int
+		read  func(n int) error
+	}{
+		"the workflow reads exceed": {128 << 10, func(n int) error {
+			d := mustParse(t, withStep("action: send_message, text: '{{inputs.a}} {{inputs.b}}'"))
+			_, err := d.ReadPayload("", fmt.Appendf(nil, `{"a":%q,"b":%[1]q}`, strings.Repeat("x", n)))
+			return err
+		}},
+		"inputs exceed": {workflow.MaxSize, func(n int) error {
+			_, err := workflow.ParseInputs([]byte("{}" + strings.Repeat(" ", n-2)))
+			return err
+		}},
+		"only one *": {1, func(n int) error {
+			_, err := workflow.Parse(withStep("action: send_message, text: '{{inputs.a" + strings.Repeat(".*", n) + "}}'"))
+			return err
+		}},
+	} {
+		t.Run(want, func(t *testing.T) {
+			require.NoError(t, tt.read(tt.limit))
+			require.ErrorContains(t, tt.read(tt.limit+1), want)
+		})
+	}
+}
+
+func TestReadPayload_LimitsDepth(t *testing.T) {
+	for depth, found := range map[int]int{16: 1, 17: 0} {
+		d := mustParse(t, withStep("action: send_message, text: '{{inputs"+strings.Repeat(".a", depth)+"}}'"))
+		inputs, err := d.ReadPayload("", []byte(strings.Repeat(`{"a":`, depth)+"1"+strings.Repeat("}", depth)))
+		require.NoError(t, err)
+		require.Len(t, inputs, found)
 	}
 }

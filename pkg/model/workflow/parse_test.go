@@ -142,6 +142,7 @@ func TestCondition_Eval(t *testing.T) {
 		{`steps_a_output_status`, "true or false"},
 		{`str_contains(steps_a_output_status, '')`, "no such overload"},
 		{strings.Repeat("steps_a_output_body + ", 20) + "'' == ''", "cost limit"},
+		{strings.Repeat("bytes(steps_a_output_body) + ", 8) + "b'' == b''", "cost limit"},
 		{strings.Repeat("str_contains(steps_a_output_body, 'y') || ", 20) + "true", "cost limit"},
 	} {
 		_, err := eval(tc[0])

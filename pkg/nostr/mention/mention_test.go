@@ -41,3 +41,7 @@ func TestCandidates_DoNotSearchToTheEndOfALongRun(t *testing.T) {
 	run := "@Kim" + strings.Repeat("_", 256<<10)
 	require.Equal(t, Candidates(run+" "), Candidates(run+"x"))
 }
+
+func TestCandidates_StopsAtTheLimit(t *testing.T) {
+	require.Len(t, Candidates(strings.Repeat("@kim\n", Max+1)), Max)
+}

@@ -206,3 +206,17 @@ func isPrefix(prefix string) bool {
 	}
 	return prefix != ""
 }
+
+func TestDecode_ChecksEachEntry(t *testing.T) {
+	id := "\x00\x20" + strings.Repeat("a", 32)
+	for entry, want := range map[string]error{
+		"\x03\x04\x00\x00\x00\x01":     nil,
+		"\x03\x05\x00\x00\x00\x01\x00": nip19.ErrText,
+		"\x03\x04\x00":                 nip19.ErrText,
+		"\x03":                         nip19.ErrText,
+		id:                             nip19.ErrText,
+	} {
+		_, err := nip19.Decode(nip19.EncodeBech32("nevent", []byte(id+entry)))
+		require.ErrorIs(t, err, want, "%q", entry)
+	}
+}

@@ -31,6 +31,16 @@ func TestDecrypt_ReadsTheSpecsExample(t *testing.T) {
 	require.ErrorIs(t, err, nip44.ErrInvalid, "only the MAC is wrong")
 }
 
+func TestEncrypt_LimitsLength(t *testing.T) {
+	encrypt := func(n int) error {
+		_, err := nip44.Encrypt(key(t, "1"), key(t, "2").PubKey(), strings.Repeat("a", n))
+		return err
+	}
+	require.NoError(t, encrypt(65535))
+	require.ErrorContains(t, encrypt(65536), "1 to 65535")
+	require.ErrorContains(t, encrypt(0), "1 to 65535")
+}
+
 func FuzzDecrypt(f *testing.F) {
 	alice := key(f, "1")
 	bob := key(f, "2")

@@ -40,3 +40,11 @@ func TestDecodeFilters(t *testing.T) {
 	_, err = wire.DecodeFilters([]byte(`[{}]`), wire.Limits{Frame: 3})
 	require.ErrorContains(t, err, "larger than 3 bytes")
 }
+
+func TestDecodeFilter_LimitsSize(t *testing.T) {
+	const filter = `{"kinds":[1]}`
+	_, err := wire.DecodeFilter([]byte(filter), wire.Limits{Frame: len(filter)})
+	require.NoError(t, err)
+	_, err = wire.DecodeFilter([]byte(filter), wire.Limits{Frame: len(filter) - 1})
+	require.ErrorContains(t, err, "filter is larger")
+}

@@ -209,6 +209,26 @@ func TestListen_ResyncsAfterReconnect(t *testing.T) {
 	require.ErrorIs(t, await(t, done), over)
 }
 
+func TestListen_ResyncsAfterItsBufferOverflows(t *testing.T) {
+	t.Parallel()
+	b := bustest.New(t).Connect(t)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	defer cancel()
+	flooded := false
+	err := b.Listen(ctx, subject.AllControl, func(context.Context, bus.Msg) {}, func(ctx context.Context) {
+		if flooded {
+			cancel()
+			return
+		}
+		flooded = true
+		for range 1100 {
+			require.NoError(t, b.Notify(ctx, subject.Control(7), nil))
+		}
+		require.NoError(t, b.Flush(ctx))
+	})
+	require.ErrorIs(t, err, context.Canceled)
+}
+
 func TestPing_TakesAMessageForAReplyOnce(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t, bustest.Listening())

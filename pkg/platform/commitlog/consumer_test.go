@@ -262,6 +262,19 @@ func TestProcess_SetsAsideOnlyEntriesThatBreakTheHandler(t *testing.T) {
 	require.Empty(t, f.poll().pending)
 }
 
+func TestProcess_SkipsNothingIfTheHandlerShortensAHalf(t *testing.T) {
+	f := newFixture(t)
+	f.commit(1, "a", "b", "c", "d")
+	require.Equal(t, []string{"a"}, f.receive(1, func(b *Batch) error {
+		if len(b.Messages) == 4 {
+			panic("bug")
+		}
+		b.Keep(1)
+		return nil
+	}))
+	require.Equal(t, []string{"b", "c", "d"}, f.receive(1, nil))
+}
+
 func TestProcess_SetsAsideCorruptPayloads(t *testing.T) {
 	f := newFixture(t)
 	f.commit(1, "corrupt", "a")

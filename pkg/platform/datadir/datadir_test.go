@@ -170,3 +170,14 @@ func TestReadFile_ReadsANamedPipeOnce(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "secret", string(content))
 }
+
+func TestLoadOrCreate_LimitsSize(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "key")
+	load := func(size int) error {
+		require.NoError(t, os.WriteFile(path, make([]byte, size), 0o600))
+		_, _, err := datadir.LoadOrCreate(path, nil)
+		return err
+	}
+	require.NoError(t, load(64<<10))
+	require.ErrorContains(t, load(64<<10+1), "is larger than")
+}

@@ -124,3 +124,16 @@ func TestInstall_ChecksTheCacheBeforeItDownloads(t *testing.T) {
 	require.ErrorContains(t, err, "not a directory; set XDG_CACHE_HOME")
 	require.Empty(t, progress.String())
 }
+
+func TestExtract_FollowsNoLinkOutOfTheDirectory(t *testing.T) {
+	writeThrough := func(target string) error {
+		var data bytes.Buffer
+		archive := tar.NewWriter(&data)
+		require.NoError(t, archive.WriteHeader(&tar.Header{Name: "link", Typeflag: tar.TypeSymlink, Linkname: target}))
+		require.NoError(t, archive.WriteHeader(&tar.Header{Name: "link", Mode: 0o600}))
+		require.NoError(t, archive.Close())
+		return extract(tar.NewReader(&data), t.TempDir())
+	}
+	require.NoError(t, writeThrough("file"))
+	require.ErrorContains(t, writeThrough("../file"), "escapes")
+}

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -70,6 +71,15 @@ func TestDo_ChecksTokenBeforeReadingBody(t *testing.T) {
 	deny := Policy{CheckKey: func(nostr.PubKey) error { return fault.New(fault.Restricted, "") }}
 	require.Equal(t, fault.Restricted, authenticate(a, signedPost(t, "::1", body), deny))
 	require.Equal(t, len(payload), body.Len())
+}
+
+func TestDo_RefusesAPITokenOnRouteWithoutScopes(t *testing.T) {
+	a := NewAuthenticator(new(tokenCounter), 1, time.Minute, nil)
+	r := signedPost(t, "::1", strings.NewReader(payload))
+	require.Equal(t, fault.Accepted, authenticate(a, r, Policy{}))
+	r.Header.Set("Authorization", "Bearer "+api.TokenPrefix+"x")
+	err := a.Do(httptest.NewRecorder(), r, Policy{MaxBody: 100}, func(context.Context, *Request) error { return nil })
+	require.EqualError(t, err, ErrSignatureRequired.Error())
 }
 
 func TestDo_RequiresPayloadTagOnlyWithBody(t *testing.T) {

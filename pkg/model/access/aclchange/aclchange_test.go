@@ -23,6 +23,9 @@ func TestLog_KeepsTheKeysThatNoChangeNames(t *testing.T) {
 	require.True(t, l.Unchanged(Scope{Epoch: 1}, nostr.PubKey{'c'}, 4, 6))
 	require.True(t, l.Unchanged(Scope{Epoch: 1}, nostr.PubKey{'a'}, 5, 6))
 	require.False(t, l.Unchanged(Scope{Epoch: 1, Channel: 7}, nostr.PubKey{'c'}, 4, 6))
+
+	l.Record(&busv1.AccessChange{Epoch: 1, AclVersion: 7, Pubkeys: [][]byte{{'a'}}})
+	require.False(t, l.Unchanged(Scope{Epoch: 1}, nostr.PubKey{'c'}, 6, 7), "a malformed key could be anyone's")
 }
 
 // Messages are lost, repeated and reordered, and a failover reuses version numbers.

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -68,7 +69,9 @@ func TestImportBuzz_StopsAtUnknownAccessRules(t *testing.T) {
 	b.refuses("identity provider", args...)
 	b.refuses("community not found", "export", buzzHost)
 
-	b.sql(`DELETE FROM community_nip_fi_issuers`)
+	b.sql(`DELETE FROM community_nip_fi_issuers; UPDATE communities SET archived_at = now()`)
+	b.refuses("is archived in Buzz", args...)
+	b.sql(`UPDATE communities SET archived_at = NULL`)
 	require.Contains(t, b.run(args...)["notes"],
 		"Left behind, because this release does not know them: "+unknown+", link_previews.")
 }
@@ -81,10 +84,12 @@ func TestImportBuzz_KeepsLaterRestrictions(t *testing.T) {
 	b.channel("secret", "stream", "private", "alice", "bob")
 	b.channel("hidden", "stream", "open", "alice")
 	b.channel("config", "system", "open", "alice")
+	b.channel("deserted", "stream", "private", "leaver")
 	for _, channel := range []string{"news", "secret", "hidden", "config"} {
 		b.post(channel, "alice", 9, "in-"+channel)
 	}
 	b.post("lobby", "dave", 9, "by-dave")
+	b.post("lobby", "bob", 40003, "edit-of-deleted", eTag(b.post("lobby", "bob", 9, "deleted")))
 	b.post("lobby", "alice", 45010, "an artifact")
 	b.attach("lobby", "alice", "shared")
 	b.attach("", "alice", "never sent")
@@ -93,18 +98,21 @@ func TestImportBuzz_KeepsLaterRestrictions(t *testing.T) {
 	b.post("lobby", "bob", 9, b.attach("hidden", "alice", "linked by another"))
 	b.post("lobby", "alice", 9, b.attach("hidden", "alice", "linked by its author"))
 	b.sql(`UPDATE channels SET join_role = 'guest' WHERE name = 'news';
+		UPDATE events SET deleted_at = now() WHERE content = 'deleted';
 		UPDATE channels SET unlisted = true WHERE name = 'hidden';
 		UPDATE channel_members SET role = 'guest' WHERE pubkey = @bob;
 		INSERT INTO community_bans (pubkey) VALUES (@pardoned);
 		INSERT INTO relay_invites (token_hash, created_by, expires_at, revoked_at, legacy_admission) VALUES
 			(sha256('v2.revoked'), #owner, now() + interval '1 day', now(), false),
 			(sha256('v2.legacy'), #pardoned, now() + interval '1 day', NULL, true),
+			(sha256('v2.demoted'), #bob, now() + interval '1 day', NULL, false),
 			(sha256('v2.later'), #owner, now() + interval '1 day', NULL, false),
 			(sha256('v2.valid'), #owner, now() + interval '1 day', NULL, true)`)
 	b.move()
 	require.Empty(t, b.move(), "a repeated import must change nothing")
 	b.sql(`UPDATE relay_invites SET revoked_at = now() WHERE token_hash = sha256('v2.later');
 		UPDATE channels SET join_role = 'guest' WHERE name = 'turning';
+		INSERT INTO community_bans (pubkey, banned, ban_expires_at) VALUES (@dave, true, now() + interval '1 day');
 		INSERT INTO user_deletion_fences VALUES (#dave, NULL), (#stranger, NULL), (#carol, uid('other'));
 		UPDATE relay_members SET role = CASE WHEN pubkey = #alice THEN 'owner' ELSE 'admin' END
 			WHERE pubkey IN (#alice, #owner)`)
@@ -114,7 +122,7 @@ func TestImportBuzz_KeepsLaterRestrictions(t *testing.T) {
 	for _, user := range []string{"bob", "carol"} {
 		messages, files, _ := b.reads(user)
 		require.Contains(t, messages, "in-news", user)
-		for _, text := range []string{"in-secret", "in-hidden", "in-config", "by-dave"} {
+		for _, text := range []string{"in-secret", "in-hidden", "in-config", "by-dave", "edit-of-deleted"} {
 			require.NotContains(t, messages, text, user)
 		}
 		require.Equal(t, []string{"shared"}, files, user)
@@ -129,11 +137,16 @@ func TestImportBuzz_KeepsLaterRestrictions(t *testing.T) {
 	require.ElementsMatch(t, []string{"shared", "linked by another", "linked later"}, files)
 	require.NoError(t, b.publish(buzzHost, "alice", 9, "announcement", "h "+uid("news")))
 	require.NotContains(t, b.rows(buzzHost, "ingest.events", "kind"), "45010")
-	b.requireRows("ingest.banned_pubkeys", "encode(pubkey, 'hex')", hexKey("dave"))
+	b.requireRows("ingest.banned_pubkeys", "encode(pubkey, 'hex'), expires_at", "("+hexKey("dave")+",)")
 	require.Contains(t, b.rows(buzzHost, "ingest.community_members", "encode(pubkey, 'hex'), role"),
 		"("+hexKey("owner")+",admin)", "the owner with whom the import created the community must follow Buzz")
-	for _, code := range []string{"v2.revoked", "v2.legacy", "v2.later"} {
+	for _, code := range []string{"v2.revoked", "v2.legacy", "v2.demoted", "v2.later"} {
 		require.Error(t, b.publish(buzzHost, "newbie", 28934, "", "-", "claim "+code), code)
 	}
 	require.NoError(t, b.publish(buzzHost, "newbie", 28934, "", "-", "claim v2.valid"))
+	report, err := os.ReadFile(filepath.Join(b.dir, buzzHost+".skipped.jsonl"))
+	require.NoError(t, err)
+	for _, reason := range []string{"no member with access", "refers to a deleted message", "no longer an owner"} {
+		require.Contains(t, string(report), reason)
+	}
 }

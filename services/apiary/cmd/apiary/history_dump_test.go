@@ -46,18 +46,21 @@ func testRepeatedImport(h *historyTest) {
 	const host = "twice.test"
 	h.create(host, "closed")
 	input := h.file(jsonLines(
-		h.event("source", 13534, "", "member "+hexKey("removed")+" admin", "member "+hexKey("demoted")+" admin"),
+		h.event("source", 13534, "", "member "+hexKey("removed")+" admin", "member "+hexKey("demoted")+" admin",
+			"member "+hexKey("visitor")+" guest"),
 		h.event("source", 39000, "", "d deleted", "public"),
 		h.event("source", 39001, "", "d deleted", "p "+hexKey(host)+" owner"),
 	))
 	args := []string{"import", host, input, "--source-key", hexKey("source"), "--members"}
-	require.EqualValues(h, 2, h.run(args...)["members"])
+	require.EqualValues(h, 3, h.run(append(args, "--dry-run")...)["members"])
+	require.Equal(h, []string{"owner"}, h.rows(host, "ingest.community_members", "role"))
+	require.EqualValues(h, 3, h.run(args...)["members"])
 	h.run("community", "member-remove", host, hexKey("removed"))
 	h.run("community", "member-add", host, hexKey("demoted"), "--role", "member")
 	require.NoError(h, h.publish(host, host, nostr.KindDeleteChannel, "", "h deleted"))
 
 	h.run(args...)
-	require.Equal(h, []string{"member", "owner"}, h.rows(host, "ingest.community_members", "role"))
+	require.Equal(h, []string{"guest", "member", "owner"}, h.rows(host, "ingest.community_members", "role"))
 	require.Contains(h, h.rows(host, "ingest.channels", "h || ' ' || (deleted_at IS NOT NULL)"), "deleted true")
 }
 

@@ -35,6 +35,17 @@ git commit -q --allow-empty -m Fix; git log -1 --format=%ce; sh -lc 'echo "$PATH
 	require.Contains(t, log.String(), ` variables=[OPENAI_BASE_URL]`)
 }
 
+func TestSecretFile_MustBeInTheHomeDirectory(t *testing.T) {
+	t.Parallel()
+	home := t.TempDir()
+	login := filepath.Join(home, "login")
+	require.NoError(t, os.WriteFile(login, nil, 0o600))
+	_, err := readOwnerEnvironment(Config{Environ: []string{"HOME=" + home}, SecretFiles: []string{login}})
+	require.NoError(t, err)
+	_, err = readOwnerEnvironment(Config{Environ: []string{"HOME=" + t.TempDir()}, SecretFiles: []string{login}})
+	require.ErrorContains(t, err, "not in your home directory")
+}
+
 func testAuthority() *httptest.Server {
 	server := httptest.NewTLSServer(http.NotFoundHandler())
 	server.Close()

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"io"
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -259,6 +260,10 @@ func TestRestore_SavesKeysBeforeItCommits(t *testing.T) {
 	require.ErrorIs(t, target.restore(data[:len(data)-1], failToSave), ErrCorrupt)
 	require.ErrorIs(t, target.restore(data, failToSave), io.ErrShortWrite)
 	target.requireEmpty()
+
+	target.put("users/conflict", "")
+	require.ErrorIs(t, target.restore(data, failToSave), io.ErrShortWrite)
+	require.Len(t, maps.Collect(target.Objects.List(t.Context(), "blobs")), 1, "another database uses the store")
 	require.NoError(t, target.restore(data, func(a *Archive) { a.SaveKeys = func() error { return nil } }))
 }
 

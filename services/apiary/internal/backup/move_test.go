@@ -93,6 +93,7 @@ INSERT INTO ingest.community_members SELECT 1, sha256(n::text::bytea), 'member' 
 INSERT INTO ingest.channels (community_id, h, created_by) VALUES (1, 'reused', sha256('')), (1, 'kept', sha256(''));
 INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
 SELECT 1, id, sha256('1'), 'owner' FROM ingest.channels;
+INSERT INTO workflow.notification_settings VALUES (1, 'public', 'private');
 INSERT INTO ingest.leases VALUES (1, sha256('1'), 'infinity');
 INSERT INTO audit.logs VALUES (1, sha256(''))`)
 	var want map[string]digest
@@ -108,6 +109,7 @@ UPDATE ingest.community_members SET role = 'admin' WHERE pubkey = sha256('3');
 DELETE FROM ingest.channels WHERE h = 'reused';
 INSERT INTO ingest.channels (community_id, h, created_by) VALUES (1, 'reused', sha256('other'));
 UPDATE ingest.channels SET visibility = 'private' WHERE h = 'kept';
+DELETE FROM workflow.notification_settings;
 DELETE FROM ingest.events WHERE seq = 3;
 DELETE FROM media.blobs;
 INSERT INTO media.blobs VALUES (1, sha256('new'), 'blobs/1/b/file', 3, 3, '', '')`)
@@ -134,6 +136,35 @@ INSERT INTO media.blobs VALUES (1, sha256('new'), 'blobs/1/b/file', 3, 3, '', ''
 	}
 	require.Empty(t, target.mismatches())
 	require.ErrorContains(t, source.backupTo(&strings.Builder{}, "one.example"), "no community")
+}
+
+func TestMove_HandsOverOnlyASoundCopy(t *testing.T) {
+	source := newSource(t)
+	target := newRelay(t, pgtest.Empty(t))
+	require.ErrorContains(t, newMove(source, target, nil).Abandon(t.Context()), "is not being moved")
+	require.ErrorContains(t, newMove(target, source, nil).Run(t.Context()), "the source has no community")
+	target.exec(`
+CREATE FUNCTION public.lose_row() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+CREATE TRIGGER lose_row BEFORE INSERT ON ingest.community_members FOR EACH ROW EXECUTE FUNCTION public.lose_row()`)
+	for _, tt := range []struct{ want, fault string }{
+		{"restarted or failed over", `VACUUM FULL public.apiary_migrations`}, // changes commitlog.history()
+		{"0 rows instead of 1", `INSERT INTO ingest.community_members VALUES (1, sha256(''), 'member')`},
+		{"head does not match", `UPDATE commitlog.cursors SET seq = 26`},
+		{"the move was abandoned", `DELETE FROM commitlog.departures`},
+	} {
+		move := newMove(source, target, map[Stage]func(){CatchingUp: func() { source.exec(tt.fault) }})
+		require.ErrorContains(t, move.Run(t.Context()), tt.want)
+		require.True(t, source.writable(), tt.want)
+		require.False(t, target.writable(), tt.want)
+		source.exec(`DELETE FROM ingest.community_members; UPDATE commitlog.cursors SET seq = 0`)
+	}
+	require.NoError(t, newMove(source, target, nil).Run(t.Context()))
+	require.True(t, target.writable())
+
+	const version = `acl_version FROM ingest.communities WHERE id = 1`
+	archived := source.number(version)
+	require.NoError(t, newMove(source, target, nil).Run(t.Context()))
+	require.Equal(t, archived, source.number(version), "a finished move must not archive the source again")
 }
 
 func TestMove_NeverLeavesTwoWritableCopies(t *testing.T) {

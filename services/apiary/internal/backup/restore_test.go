@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"archive/tar"
 	"bytes"
 	"crypto/sha256"
 	"fmt"
@@ -89,6 +90,10 @@ func TestRestore_ConfinesArchiveToItsCommunities(t *testing.T) {
 		{"exhausted sequence", "out of range", func(f *forgery) {
 			f.Sequences = map[string]int64{sequences[0]: math.MaxInt64 - 10000}
 		}},
+		{"no hostname", "has no hostname", func(f *forgery) { f.Communities[0].Hosts = nil }},
+		{"second line in an object's key", "not a valid key", func(f *forgery) {
+			f.add("media.blobs", "object_key sha256 size quota_bytes type ext", `a\nb `+hash+" 1 1 a b")
+		}},
 		{"terminal escape", "invalid hostname", func(f *forgery) { f.Communities[0].Hosts[0] = "\x1bc.example" }},
 		{"rows in the relay-wide log", "unexpected entry", func(f *forgery) {
 			f.Full, f.rows = true, append(f.rows, [2]string{"relay/rows/media.communities", "0\n"})
@@ -157,6 +162,29 @@ func TestRestore_VerifiesEveryBatchOfEvents(t *testing.T) {
 	require.ErrorContains(t, relay.restore(forged.encode(t)), "forged or corrupt events (130)")
 	relay.requireEmpty()
 	require.NoError(t, relay.restore(honest.encode(t)))
+}
+
+func TestCheck_RefusesMalformedEntries(t *testing.T) {
+	check := func(h *tar.Header) error {
+		var buf bytes.Buffer
+		w := &writer{Writer: tar.NewWriter(&buf)}
+		require.NoError(t, w.WriteHeader(h))
+		if h.Size == 0 {
+			require.NoError(t, w.addJSON(digestsName, map[string]digest{"a/rows/listed": {}}))
+		}
+		return (&Archive{stream: &buf, tar: tar.NewReader(&buf), digests: map[string]digest{}}).Check()
+	}
+	require.NoError(t, check(&tar.Header{Name: "a/rows/listed/0"}))
+	for name, tt := range map[string]struct {
+		size int64
+		want string
+	}{
+		"a/rows":            {0, "unexpected entry"},
+		"a/rows/listed/0":   {maxBuffered + 1, "unexpected entry"},
+		"a/rows/unlisted/0": {0, "do not match their checksums"},
+	} {
+		t.Run(name, func(t *testing.T) { require.ErrorContains(t, check(&tar.Header{Name: name, Size: tt.size}), tt.want) })
+	}
 }
 
 func TestOpen_ExplainsHowToConvertOldArchive(t *testing.T) {

@@ -74,3 +74,14 @@ func TestFill_AcceptsEmptyInput(t *testing.T) {
 		require.NoError(t, err, input)
 	}
 }
+
+func TestOpenSpool_AdmitsOneImportPerCommunity(t *testing.T) {
+	dir := t.TempDir()
+	for _, host := range []string{"one.test", "two.test"} {
+		s, err := openSpool(dir, host, false)
+		require.NoError(t, err)
+		t.Cleanup(s.close)
+	}
+	_, err := openSpool(dir, "one.test", false)
+	require.ErrorContains(t, err, "another import is using")
+}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"unicode/utf8"
 
 	"github.com/coder/acp-go-sdk"
 	"github.com/stretchr/testify/require"
@@ -30,6 +31,50 @@ func TestSession_GrantsPermissionOnlyDuringTurn(t *testing.T) {
 	require.NotNil(t, s.decide(t.Context(), request).Selected)
 	cancel()
 	require.Nil(t, s.decide(t.Context(), request).Selected)
+}
+
+func TestSession_OffersNoFilesOrTerminal(t *testing.T) {
+	t.Parallel()
+	var s session
+	_, err := s.handle(t.Context(), acp.ClientMethodSessionRequestPermission, []byte("{}"))
+	require.Nil(t, err)
+	for _, method := range []string{"fs/read_text_file", "terminal/create"} {
+		_, err := s.handle(t.Context(), method, []byte("{}"))
+		require.Equal(t, acp.NewMethodNotFound(method), err)
+	}
+}
+
+func TestMessages_LimitsEarlierMessages(t *testing.T) {
+	t.Parallel()
+	var m messages
+	overHalf := strings.Repeat("€", maxMessageBytes/5)
+	for _, note := range []string{"has everything", "up to a limit"} {
+		m.add(nil, overHalf)
+		m.archive()
+		require.Contains(t, m.reply(nil).Text, note)
+		require.Less(t, len(m.reply(nil).Overflow), maxMessageBytes)
+	}
+	steps := m.steps(nil)
+	require.Len(t, steps, maxNarrationBytes/stepBytes+1)
+	for _, step := range steps {
+		require.True(t, utf8.ValidString(step.Output))
+	}
+}
+
+func TestMessages_HidesASecretThatTheLimitCuts(t *testing.T) {
+	t.Parallel()
+	var m messages
+	m.add(nil, strings.Repeat(" ", maxMessageBytes-16)+"Use "+testSecret)
+	require.Equal(t, "Use", m.reply(mask.Secrets{testSecret}).Overflow)
+}
+
+func TestTranscript_LimitsImages(t *testing.T) {
+	t.Parallel()
+	var w Transcript
+	for range maxImages + 1 {
+		w.apply(acp.UpdateAgentMessage(acp.ImageBlock("AAAA", "image/png")))
+	}
+	require.Len(t, w.Reply().Images, maxImages)
 }
 
 func TestTranscript_RepliesWithOnlyTheFinalText(t *testing.T) {

@@ -18,6 +18,15 @@ func TestCheck_StopsWithTheTurn(t *testing.T) {
 	require.ErrorIs(t, Policy{}.checkFields(ctx, "/v1/messages", []byte(`{"messages":[]}`), nil), io.EOF)
 }
 
+func TestCheck_RefusesABackgroundResponse(t *testing.T) {
+	t.Parallel()
+	policy := Policy{AllowFields: []string{"background"}}
+	_, err := policy.Check(t.Context(), "/responses", []byte(`{"background": false}`), nil)
+	require.NoError(t, err)
+	_, err = policy.Check(t.Context(), "/responses", []byte(`{"background": true}`), nil)
+	require.ErrorContains(t, err, "cannot be counted")
+}
+
 // Whatever passes must be one object with listed names, and must still pass after requireUsage.
 func FuzzModelRequest(f *testing.F) {
 	f.Add([]byte(`{"tools":[{"type":"function"}],"stream":true,"messages":[{"content":[{"image_url":"data:,"}]}]}`))

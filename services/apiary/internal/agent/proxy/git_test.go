@@ -182,6 +182,19 @@ func TestGitHost_PassesOnNoHeaderRedirectOrErrorPage(t *testing.T) {
 	}
 }
 
+func TestFindRedirect_LeadsOnlyToAFetch(t *testing.T) {
+	t.Parallel()
+	const refs = "https://other.example/acme/shop.git/info/refs?service="
+	for location, want := range map[string]movedError{
+		refs + "git-upload-pack":  refs + "git-upload-pack",
+		refs + "git-receive-pack": "",
+		"/login":                  "",
+	} {
+		response := &http.Response{StatusCode: http.StatusFound, Header: http.Header{"Location": {location}}}
+		require.Equal(t, want, findRedirect(&url.URL{Scheme: "https", Host: "example.com"}, response))
+	}
+}
+
 func TestGitHost_ReportsOnlyAnAcceptedPushWithTheHostsLink(t *testing.T) {
 	t.Parallel()
 	const shop = "https://example.com/acme/shop"

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -67,6 +68,32 @@ func TestProxy_CallsNoModelBeyondTheBudget(t *testing.T) {
 	p.turn.CheckBudget = func(context.Context) error { return io.EOF }
 	require.Equal(t, http.StatusBadRequest, post(p, messagesPath, p.secret, "{}").Code)
 	require.Equal(t, tokens{Input: 101000}, p.turn.Activity.Tokens())
+}
+
+func TestProxy_EndsTheTurnIfTheKeyIsRejected(t *testing.T) {
+	t.Parallel()
+	respond := func(status int) (failure error) {
+		p := startModel(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "real-key", status) })
+		p.turn.Fail = func(err error) { failure = err }
+		require.NotContains(t, post(p, messagesPath, p.secret, "{}").Body.String(), "real-key")
+		return failure
+	}
+	require.NoError(t, respond(http.StatusTooManyRequests))
+	require.ErrorContains(t, respond(http.StatusUnauthorized), "rejected the key")
+}
+
+func TestProxy_RepeatsNoRequestThatReachedTheModel(t *testing.T) {
+	t.Parallel()
+	var calls atomic.Int64
+	p := startModel(t, func(http.ResponseWriter, *http.Request) {
+		if calls.Add(1) == 1 {
+			panic(http.ErrAbortHandler)
+		}
+	})
+	post(p, messagesPath, p.secret, "{}")
+	require.Equal(t, int64(1), calls.Load())
+	require.Contains(t, p.turn.Activity.ReportModelTrouble(), "did not respond")
+	require.Equal(t, http.StatusOK, post(p, messagesPath, p.secret, "{}").Code)
 }
 
 func TestProxy_NamesOnlyLastingTrouble(t *testing.T) {

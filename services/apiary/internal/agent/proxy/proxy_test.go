@@ -1,10 +1,12 @@
 package proxy
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -146,4 +148,15 @@ func startRelay(t *testing.T, handler http.HandlerFunc) *Proxy {
 	p := newTestProxy(t)
 	p.to.Relay = &url.URL{Scheme: "http", Host: relay.Listener.Addr().String()}
 	return p
+}
+
+func TestCheckServerName_RequiresTLSOnlyOnThePortOfHTTPS(t *testing.T) {
+	t.Parallel()
+	conn, _ := net.Pipe()
+	defer conn.Close()
+	for address, want := range map[string]error{"a.example:22": nil, "a.example:443": errServerName} {
+		sent := bufio.NewReader(strings.NewReader("SSH-2.0-client\r\n"))
+		_, err := io.ReadAll(newTestProxy(t).checkServerName(address, conn, sent))
+		require.ErrorIs(t, err, want, address)
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/helper"
 )
 
 func TestStore_KeepsAskersApart(t *testing.T) {
@@ -42,6 +43,21 @@ func TestStore_KeepsThePreviousTurnIfSavingFails(t *testing.T) {
 	require.Error(t, dir.SaveFiles(func(io.Writer) error { return io.ErrUnexpectedEOF }))
 	dir.Close()
 	require.Equal(t, State{Session: "first", Bytes: 5}, openThread(t, s, "a").State)
+}
+
+func TestStore_DeletesCachesThatDoNotFitBesideTheFiles(t *testing.T) {
+	t.Parallel()
+	dir := openThread(t, Store(t.TempDir()), "a")
+	saveText(t, dir, "notes")
+	write := func(w io.Writer) error {
+		_, err := w.Write(make([]byte, 2000))
+		return err
+	}
+	require.NoError(t, dir.SaveCaches(2005, write))
+	require.FileExists(t, dir.path+"/"+cacheFile)
+	require.ErrorIs(t, dir.SaveCaches(2004, write), helper.ErrTooLarge)
+	require.NoFileExists(t, dir.path+"/"+cacheFile)
+	require.FileExists(t, dir.path+"/"+archiveFile)
 }
 
 func TestStore_GivesADirectoryToOneTurn(t *testing.T) {

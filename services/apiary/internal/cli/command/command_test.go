@@ -2,6 +2,7 @@ package command
 
 import (
 	"errors"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 )
 
@@ -58,4 +60,10 @@ func TestOpError_ExplainsNetworkErrors(t *testing.T) {
 	} {
 		require.EqualError(t, &opError{op: "query", location: "ws://team.example at lb:80", err: tt.err}, "query: "+tt.want)
 	}
+}
+
+func TestOffboardReport_FailsUnlessConfirmed(t *testing.T) {
+	env := Env{Out: io.Discard, Err: io.Discard}
+	require.NoError(t, (&OffboardFlags{Yes: true}).Report(env, api.Offboarding{}))
+	require.ErrorContains(t, new(OffboardFlags).Report(env, api.Offboarding{}), "nothing has changed")
 }

@@ -17,3 +17,12 @@ func TestReadText_ConvertsOtherEncodings(t *testing.T) {
 	require.Equal(t, "Größe", text)
 	require.Contains(t, notes.String(), "windows-1252")
 }
+
+func TestReadText_LimitsSize(t *testing.T) {
+	t.Parallel()
+	longest := strings.Repeat("a", 1<<20)
+	_, err := command.Env{In: strings.NewReader(longest)}.ReadText("-")
+	require.NoError(t, err)
+	_, err = command.Env{In: strings.NewReader(longest + "a")}.ReadText("-")
+	require.ErrorContains(t, err, "exceeds 1 MiB")
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/declaration"
 )
 
 func TestCommunity_WorksAlikeOnBothPaths(t *testing.T) {
@@ -195,4 +196,17 @@ INSERT INTO ingest.community_hosts SELECT 'c' || id || '.example', id, true FROM
 
 	require.Equal(t, "deleting", stateOf(api.Community{Deleting: true, ArchivedAt: new(time.Time)}))
 	require.Contains(t, community{Members: api.MaxMemberCount}.row(), "100000+")
+}
+
+func TestDeclaration_RefusesATruncatedFile(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "communities.yaml")
+	load := func(text string) error {
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+		_, err := declaration.Load(path)
+		return err
+	}
+	require.NoError(t, load("communities: []"))
+	require.ErrorContains(t, load("communities:"), "has no communities")
+	require.ErrorContains(t, load(""), "has no communities")
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore/marker"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -58,4 +59,13 @@ INSERT INTO media.packs VALUES (1, 'site', 'blobs/1/kept', 1, '', 1), (1, 'site'
 	cli.fails("objects --repack other --community one.example", "no repository named other")
 	cli.run("objects --repack site --community one.example")
 	require.EqualValues(t, 1, exec(`SELECT FROM media.repositories WHERE rewritten_at IS NULL AND repack_at <= now()`))
+}
+
+func TestMarker_DetectsAReplacedStore(t *testing.T) {
+	t.Parallel()
+	w := &marker.Writer{DB: pgtest.New(t), Store: objstore.Dir(t.TempDir()), Location: "the volume"}
+	_, err := w.Update(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, marker.Check(t.Context(), w.DB, w.Store, w.Location))
+	require.ErrorContains(t, marker.Check(t.Context(), w.DB, objstore.Dir(t.TempDir()), w.Location), "lacks the object")
 }

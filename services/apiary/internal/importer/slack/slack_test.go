@@ -218,7 +218,8 @@ func TestCopyFiles_KeepsTokensOutOfMessagesAndReports(t *testing.T) {
 		{"id":"F1","name":"a/b.txt","url_private":"https://files.slack.com/ok?t=` + token + `"},
 		{"id":"F2","name":"c","mimetype":"text/html","url_private":"https://files.slack.com/revoked?t=` + token + `"},
 		{"id":"F3","name":"d","url_private":"https://files.slack.com/cut?t=` + token + `"},
-		{"id":"F4","name":"e","url_private":"https://files.slack.com.evil.test/ok?t=` + token + `"}]}]`
+		{"id":"F4","name":"f","url_private":"http://files.slack.com/ok?t=` + token + `"},
+		{"id":"F5","name":"e","url_private":"https://files.slack.com.evil.test/ok?t=` + token + `"}]}]`
 	first := events(t, newConversion(t, day).Import, nostr.KindChat)
 	c := newConversion(t, day, first...)
 	var stored []string
@@ -231,12 +232,23 @@ func TestCopyFiles_KeepsTokensOutOfMessagesAndReports(t *testing.T) {
 		},
 	}))
 	require.Equal(t, []string{"bytes"}, stored)
-	require.ElementsMatch(t,
-		[]string{"F2: " + errDenied.reason, "F3: " + errUnreachable.reason, "F4: " + errForeignURL.reason}, c.skipped)
+	require.ElementsMatch(t, []string{
+		"F2: " + errDenied.reason, "F3: " + errUnreachable.reason,
+		"F4: " + errForeignURL.reason, "F5: " + errForeignURL.reason,
+	}, c.skipped)
 	require.Empty(t, events(t, c.Import, nostr.KindChat), "the first run imported the message")
 	edit := events(t, c.Import, nostr.KindMessageEdit)[0]
 	require.Contains(t, edit.Content, "see\n\nhttps://a.test/F1\n*c (file not imported)*")
 	require.Contains(t, edit.Tags, nostr.Tag{"imeta", "url https://a.test/F1", "filename a_b.txt"})
+}
+
+func TestCopyFiles_StopsDuringAnOutage(t *testing.T) {
+	c := &copying{Import: newConversion(t, `[{"user":"U1","ts":"1.000001","text":"a"}]`).Import}
+	for range maxOutage - 1 {
+		require.NoError(t, c.skip(file{}, errBusy))
+		require.NoError(t, c.skip(file{}, errNotFound))
+	}
+	require.ErrorIs(t, c.skip(file{}, errBusy), ErrOutage)
 }
 
 func TestOpen_RejectsHostileArchives(t *testing.T) {
