@@ -70,10 +70,11 @@ func (m *messages) add(id *acp.MessageId, chunk string) {
 
 func (m *messages) archive() {
 	text := string(bytes.TrimSpace(m.latest))
+	size := len(m.latest) // untrimmed, so that a message that add has cut, perhaps within a secret, never fits
 	m.latest = nil
 	switch {
 	case text == "":
-	case len(m.earlier)+len(text) >= maxMessageBytes:
+	case len(m.earlier)+size >= maxMessageBytes:
 		m.isIncomplete = true
 	case len(text) >= minContentBytes:
 		m.content = append(m.content, text+separator...)

@@ -66,6 +66,8 @@ func TestMessages_HidesASecretThatTheLimitCuts(t *testing.T) {
 	var m messages
 	m.add(nil, strings.Repeat(" ", maxMessageBytes-16)+"Use "+testSecret)
 	require.Equal(t, "Use", m.reply(mask.Secrets{testSecret}).Overflow)
+	m.archive()
+	require.NotContains(t, m.reply(mask.Secrets{testSecret}).Overflow, "ghp_")
 }
 
 func TestTranscript_LimitsImages(t *testing.T) {
