@@ -246,10 +246,7 @@ func applyWorkflow(ctx context.Context, c *change) error {
 
 func applyRepository(ctx context.Context, c *change) error {
 	if c.removed() {
-		if !c.known {
-			return nil
-		}
-		return repos.ImportDeletion(ctx, c.tx, c.GetId())
+		return removeRepository(ctx, c)
 	}
 	ev, err := c.storedEvent(ctx)
 	if err != nil {
@@ -267,4 +264,19 @@ func applyRepository(ctx context.Context, c *change) error {
 		return err
 	}
 	return repos.Import(ctx, c.tx, ev, a, ch.id, c.known)
+}
+
+// removeRepository spares a repository in a local channel. It was moved there, or has taken the name.
+func removeRepository(ctx context.Context, c *change) error {
+	h, err := repos.ChannelOf(ctx, c.tx, c.GetId())
+	if err != nil || !c.known {
+		return err
+	}
+	switch _, err := c.channel(ctx, h); {
+	case errors.Is(err, errForeignChannel):
+		return rejection("the repository stays, because its channel did not come from the source")
+	case err != nil && !errors.Is(err, errNoChannel):
+		return err
+	}
+	return repos.ImportDeletion(ctx, c.tx, c.GetId())
 }

@@ -48,3 +48,12 @@ func Import(
 func ImportDeletion(ctx context.Context, tx *txn.Tx, name string) error {
 	return hide(ctx, tx, []string{name})
 }
+
+// ChannelOf returns the ID of a repository's channel, or "" if either does not exist.
+func ChannelOf(ctx context.Context, tx *txn.Tx, name string) (string, error) {
+	a, err := readAccess(ctx, tx, name)
+	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
+		return "", fmt.Errorf("read repository: %w", err)
+	}
+	return a.channel, nil
+}

@@ -341,6 +341,31 @@ func (e *Edit) letsOthersIn(ch *Channel) bool {
 	return ch.Private && isFalse(e.Private) || ch.Closed && isFalse(e.Closed)
 }
 
+// saveChanges stores the settings of ch, and applies their effects on access.
+func saveChanges(ctx context.Context, tx *txn.Tx, before, ch *Channel) error {
+	if err := save(ctx, tx, ch); err != nil {
+		return err
+	}
+	if ch.Private && !before.Private {
+		if err := tx.Run(ctx, "end invites", sqlEndInvites(tx.Community, ch.ID)); err != nil {
+			return err
+		}
+		if err := removeBanned(ctx, tx, ch); err != nil {
+			return err
+		}
+	}
+	if ch.Private != before.Private || ch.Archived != before.Archived {
+		if err := bumpACL(ctx, tx, ch); err != nil {
+			return err
+		}
+		// Whom a link adds depends on both settings.
+		if err := tx.Run(ctx, "queue linked groups", sqlQueueGroupSync(tx.Community, ch.ID)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, error) {
 	ch, err := Load(ctx, tx, tx.Channel, tx.Actor)
 	if err != nil {
@@ -359,25 +384,8 @@ func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, e
 	if edit.Archived != nil {
 		ch.Archived = *edit.Archived
 	}
-	if err := save(ctx, tx, ch); err != nil {
+	if err := saveChanges(ctx, tx, &before, ch); err != nil {
 		return policy.Verdict{}, err
-	}
-	if ch.Private && !before.Private {
-		if err := tx.Run(ctx, "end invites", sqlEndInvites(tx.Community, ch.ID)); err != nil {
-			return policy.Verdict{}, err
-		}
-		if err := removeBanned(ctx, tx, ch); err != nil {
-			return policy.Verdict{}, err
-		}
-	}
-	if ch.Private != before.Private || ch.Archived != before.Archived {
-		if err := bumpACL(ctx, tx, ch); err != nil {
-			return policy.Verdict{}, err
-		}
-		// Whom a link adds depends on both settings.
-		if err := tx.Run(ctx, "queue linked groups", sqlQueueGroupSync(tx.Community, ch.ID)); err != nil {
-			return policy.Verdict{}, err
-		}
 	}
 	emitEditNotices(tx, &before, ch)
 	if before.Archived && !ch.Archived {

@@ -183,11 +183,7 @@ func (s *Source) Update(ctx context.Context, tx *txn.Tx) error {
 	if err != nil {
 		return err
 	}
-	if s.spec.Private && !ch.Private {
-		if err := tx.Run(ctx, "end invites", sqlEndInvites(tx.Community, ch.ID)); err != nil {
-			return err
-		}
-	}
+	before := *ch
 	ch.Name = s.spec.Name
 	ch.About = s.spec.About
 	ch.Topic = s.spec.Topic
@@ -198,19 +194,22 @@ func (s *Source) Update(ctx context.Context, tx *txn.Tx) error {
 	ch.Closed = ch.Closed || s.spec.Closed
 	ch.Archived = s.archived
 	tx.Audit(audit.ChannelUpdated, audit.Channel(s.h).With("visibility", visibilityName(ch.Private)))
-	err = cmp.Or(save(ctx, tx, ch), bumpACL(ctx, tx, ch), emitSnapshot(ctx, tx, ch, metadataPart))
+	err = cmp.Or(saveChanges(ctx, tx, &before, ch), bumpACL(ctx, tx, ch), emitSnapshot(ctx, tx, ch, metadataPart))
 	if err == nil && ch.Private != s.spec.Private {
 		return &txn.RejectedError{Verdict: policy.Restricted("the channel is open at the source, but stays private here")}
 	}
 	return err
 }
 
-// ImportDeletion deletes channel h, which must exist, without notifying its members.
+// ImportDeletion moves channel h, which must exist, to the trash without notifying its members.
 func ImportDeletion(ctx context.Context, tx *txn.Tx, h string) error {
 	ch, err := Load(ctx, tx, h, tx.Actor)
 	if err != nil {
 		return err
 	}
 	tx.Audit(audit.ChannelDeleted, audit.Channel(h).With("cause", "import"))
-	return cmp.Or(bumpACL(ctx, tx, ch), dropChannel(ctx, tx, ch.ID))
+	if err := hide(ctx, tx, ch, tx.Actor[:]); err != nil {
+		return err
+	}
+	return syncChats(ctx, tx, allChatsOf(ch), nil)
 }
