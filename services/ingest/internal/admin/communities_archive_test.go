@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -55,6 +56,12 @@ func TestArchiveCommunity_RejectsWritesUntilUnarchived(t *testing.T) {
 		require.Nil(t, c.Archived)
 	}
 	f.MustAccept(f.ValidatedEvent("alice", nostrtest.Content("back")))
+
+	_, _, err = f.Communities.ArchiveCommunity(t.Context(), f.Community, &owner)
+	require.NoError(t, err)
+	f.Exec(`INSERT INTO commitlog.departures VALUES ($1, 1, 'moved')`)
+	_, err = f.Communities.UnarchiveCommunity(t.Context(), f.Community, &owner)
+	require.ErrorIs(t, err, communities.ErrMoved)
 }
 
 func TestArchiveCommunity_WaitsForBatchesInFlight(t *testing.T) {

@@ -246,3 +246,20 @@ func TestApproval_AnOwnerCannotDemoteItAway(t *testing.T) {
 	f.Set(`{"allow_lone_transfer":true}`)
 	require.Equal(t, transferred("new"), f.replace("owner", "bob", "new"))
 }
+
+func TestRecovery_EnforcesRankAndLimits(t *testing.T) {
+	f := newSettledTeam(t)
+	toEscrow := func(old string) policy.Verdict {
+		return f.send("admin", nostr.KindIdentityArchiveRequest, nostrtest.Tag("-"), nostrtest.Tag("transfer"),
+			storetest.P(old))
+	}
+	require.Equal(t, keytransfer.Outranked, toEscrow("owner"))
+	require.Equal(t, keytransfer.SuccessorRequired, toEscrow("bob"))
+
+	require.Equal(t, keytransfer.Pending, f.replace("admin", "bob", "spare"))
+	f.Exec(`INSERT INTO ingest.transfer_approvals (community_id, pubkey, approver, successor, mode, recovery_code)
+SELECT community_id, sha256(int4send(n)), approver, successor, mode, recovery_code
+FROM ingest.transfer_approvals, generate_series(2, 200) AS n WHERE community_id = $1`)
+	require.Contains(t, f.replace("admin", "carol", "new").Message, "withdraw some first")
+	require.Equal(t, keytransfer.Pending, f.replace("second", "carol", "new"))
+}

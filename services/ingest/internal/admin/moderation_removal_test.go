@@ -1,6 +1,7 @@
 package admin_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -193,4 +195,19 @@ func TestBan_LetsNoOwnerTransferAlone(t *testing.T) {
 	require.Equal(t, keytransfer.Pending, f.replace("owner", "bob", "successor"))
 	f.ageBans(31)
 	require.Equal(t, transferred("successor"), f.replace("owner", "bob", "successor"))
+}
+
+func TestBanEvent_HidesAProfilesNameUntilItIsAllowed(t *testing.T) {
+	f := newTeam(t)
+	profile := f.MustSend("bob", nostr.KindMetadata, "", nostrtest.Content(`{"name":"Insult"}`))
+	shown := func() string {
+		query := api.NameLookup{PubKeys: []nostr.PubKey{profile.PubKey}}
+		list, err := (&names.Server{DB: f.Events}).LookUp(t.Context(), f.Caller("carol"), query)
+		require.NoError(t, err)
+		return fmt.Sprint(list.Names)
+	}
+	f.Moderate(moderation.BanEvent(profile.ID))
+	require.NotContains(t, shown(), "Insult")
+	f.Moderate(moderation.AllowEvent(profile.ID))
+	require.Contains(t, shown(), "Insult")
 }

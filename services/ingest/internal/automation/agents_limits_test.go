@@ -145,3 +145,16 @@ func TestTurn_KeepsItsLimitsAcrossAttempts(t *testing.T) {
 	require.NoError(t, ask())
 	require.ErrorContains(t, ask(), "too many approvals")
 }
+
+func TestHandoff_EndsAtTheBudgetOfItsChain(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "general", "public")
+	helper := f.create("alice", api.AgentSettings{Name: "Helper"}, "general")
+	reviewer := f.create("alice", api.AgentSettings{Name: "Reviewer", DailyTokens: 9_000_000}, "general")
+	f.ask("alice", helper, "general").finish("@Reviewer please check.")
+	turn := f.claim(reviewer)
+	require.False(t, turn.spend(1_999_998))
+	require.True(t, turn.spend(2_000_000))
+	f.requireSaid(reviewer, "general", "token budget for handoffs")
+}

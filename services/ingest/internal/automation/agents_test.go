@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -168,4 +169,63 @@ func TestFinish_SaysWhenAMentionReachesNobody(t *testing.T) {
 	f.ask("alice", helper, "general").finish("@Helper is done. @Scout and @Nobody, please review.")
 	// An outsider looks like a name that does not exist, because a guest may be reading.
 	require.Len(t, f.said("general", "review.\n\n(Not in this channel, or not unique: `@scout`, `@nobody`."), 1)
+}
+
+func TestAgents_OnlyTheirOwnerChangesThem(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	settings := api.AgentSettings{Name: "Helper"}
+	agent := f.create("bob", settings).PubKey
+	update := func(name string) error {
+		_, err := api.UpdateAgent.Call(t.Context(), f.As(name), api.AgentUpdate{Agent: agent, AgentSettings: settings})
+		return err
+	}
+	replaceToken := func(name string) error {
+		_, err := api.ReplaceAgentToken.Call(t.Context(), f.As(name), api.AgentRef{Agent: agent})
+		return err
+	}
+	for _, change := range []func(string) error{update, replaceToken} {
+		require.ErrorContains(t, change("alice"), "agent not found")
+		require.NoError(t, change("bob"))
+	}
+	f.Set(`{"agents":"refuse"}`)
+	require.ErrorContains(t, replaceToken("bob"), "does not admit agents")
+}
+
+func TestTurn_NeedsAnApproverAndAnAllowedAsker(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("bob", "den", "private", "alice")
+	agent := f.create("alice", api.AgentSettings{Name: "Helper", Anyone: true})
+	f.MustSend("bob", nostr.KindPutUser, "den", mention(agent))
+	turn := f.ask("bob", agent, "den")
+	model, err := f.Bearer(turn.Token)
+	require.NoError(t, err)
+	request := func(client api.Client) error {
+		_, err := api.RequestApproval.Call(t.Context(), client, api.ToolApprovalRequest{Tool: "ls"})
+		return err
+	}
+	require.NoError(t, request(model))
+	require.ErrorContains(t, request(f.As("bob")), "requires a turn's credential")
+	_, err = api.AwaitApproval.Call(t.Context(), f.As("bob"), api.TurnApprovalRef{ID: turn.Prompt.String()})
+	require.ErrorContains(t, err, "requires a turn's credential")
+
+	hold := func(size int) error {
+		ev := &nostr.Event{
+			PubKey: agent.PubKey, Kind: nostr.KindChat, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{{"h", "den"}},
+			Content: strings.Repeat("a", size),
+		}
+		_, err := f.Agents.Write(t.Context(), f.Community, turn.ID, ev, nil)
+		return err
+	}
+	require.ErrorContains(t, hold(64<<10), "too large for an approval")
+	require.ErrorContains(t, hold(63<<10), "must approve it")
+
+	require.NoError(t, turn.useRemote(nil))
+	f.Exec(`UPDATE ingest.hosted_agents SET anyone = false WHERE community_id = $1`)
+	require.Equal(t, fault.Restricted, fault.ReasonOf(turn.useRemote(nil)))
+	f.Exec(`UPDATE ingest.hosted_agents SET anyone = true WHERE community_id = $1`)
+
+	f.MustSend("alice", nostr.KindLeaveRequest, "den")
+	require.ErrorContains(t, request(model), "cannot read this thread")
 }

@@ -1,6 +1,7 @@
 package automation_test
 
 import (
+	"crypto/rand"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,4 +39,26 @@ func TestPublishOutdated_PostsEachNoticeOnce(t *testing.T) {
 	f.manage(nostr.KindDeleteEvent, nostrtest.Tag("e", id))
 	f.EmptyTrash()
 	require.Equal(t, 1, f.Count(count, []byte(want)))
+}
+
+func TestPublishOutdated_TellsOnlyAThreadThatMayKnow(t *testing.T) {
+	f := newTeam(t)
+	const branch = "refs/heads/agent/1"
+	// publish returns the number of notices in the thread's channel.
+	publish := func(n gitrepo.Notice) int {
+		n.Pusher = nostrtest.PubKey("carol")
+		n.Updates = []gitrepo.Update{{Ref: branch, Old: "1", New: rand.Text(), Commits: 1}}
+		f.Exec(`UPDATE media.repositories SET pending_notices = $2, state_key = NULL WHERE community_id = $1`,
+			[]gitrepo.Notice{n})
+		_, err := f.Repos.PublishOutdated(t.Context(), 10)
+		require.NoError(t, err)
+		return len(f.ChannelEvents("bob", nostr.KindChat))
+	}
+	id := int64(f.Count(`SELECT id FROM ingest.channels WHERE h = 'bob'`))
+	require.Zero(t, publish(gitrepo.Notice{Thread: &gitrepo.Thread{Channel: "bob", ChannelID: id + 100}}),
+		"the thread was in an earlier channel with this ID")
+	require.Equal(t, 1, publish(gitrepo.Notice{Thread: &gitrepo.Thread{Channel: "bob", ChannelID: id}}))
+	require.Equal(t, 2, publish(gitrepo.Notice{Merged: branch}))
+	f.manage(nostr.KindEditMetadata, nostrtest.Tag("private"))
+	require.Equal(t, 2, publish(gitrepo.Notice{Merged: branch}))
 }

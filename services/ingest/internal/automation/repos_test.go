@@ -55,6 +55,11 @@ func TestSave_Authorizes(t *testing.T) {
 	require.Empty(t, submit("alice", "site", ""), "a repository that is hosted elsewhere")
 	f.MustAccept(f.Command(f.Community, "alice", nostr.KindRemoveUser, nostrtest.Channel("alice"), storetest.P("bob")))
 	require.Contains(t, submit("bob", "site", "bob"), "no longer a member")
+
+	f.manage(nostr.KindPutUser, storetest.P("carol"), nostrtest.Tag("role", "guest"))
+	require.Contains(t, submit("carol", "tools", "alice"), "guests cannot add")
+	f.manage(nostr.KindPutUser, storetest.P("carol"), nostrtest.Tag("role", "member"))
+	require.Empty(t, submit("carol", "tools", "alice"))
 }
 
 // newTeam returns a reposFixture in which Bob owns "site" in Alice's channel. Carol is another member,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
@@ -52,6 +53,8 @@ func TestDeleteEvent_LetsChannelAdminDeleteWorkflow(t *testing.T) {
 	f.MustAccept(f.command("alice", nostr.KindDeleteEvent, "ops", storetest.E(f.saved)))
 	require.Zero(t, f.live())
 	require.False(t, f.Submit(f.saved).Accepted(), "resubmission must be blocked")
+	f.EmptyTrash()
+	require.Equal(t, policy.BannedEvent, f.Submit(f.saved))
 }
 
 func TestDeleteEvent_DoesNotLetMemberDeleteWorkflow(t *testing.T) {
@@ -93,4 +96,29 @@ func TestTrigger_PrefersOwnWorkflowWithSharedID(t *testing.T) {
 		require.True(t, v.Accepted(), v.Message)
 		require.Equal(t, 1, f.Count(`SELECT count(*) FROM workflow.runs WHERE author = $1`, storetest.Key(name)))
 	}
+}
+
+func TestWorkflows_EnforceLimits(t *testing.T) {
+	f := newWorkflowsFixture(t)
+	trigger := func() string {
+		return f.Send("bob", nostr.KindTriggerWorkflow, "", nostrtest.Tag("d", f.id), nostrtest.Content("")).Message
+	}
+	require.Contains(t, trigger(), "run_id")
+	f.Exec(`INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author, person)
+SELECT gen_random_uuid(), community_id, definition, version, '{}', author, person
+FROM workflow.runs, generate_series(2, 10000) WHERE community_id = $1`)
+	require.Contains(t, trigger(), "too many unfinished runs")
+
+	saveAnother := func() string {
+		f.id = uuid.NewString()
+		return f.Submit(f.save("bob", "ops")).Message
+	}
+	for range 49 {
+		require.Contains(t, saveAnother(), "workflow_id")
+	}
+	require.Contains(t, saveAnother(), "at most 50 workflows")
+	f.MustSend("alice", nostr.KindEditMetadata, "ops", nostrtest.Tag("archived", "true"))
+	require.Equal(t, policy.ChannelArchived.Message, saveAnother())
+	f.Moderate(moderation.AllowKind(nostr.KindChat))
+	require.Contains(t, saveAnother(), "not accepted here")
 }

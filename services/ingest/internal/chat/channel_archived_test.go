@@ -27,6 +27,7 @@ func TestArchive_AllowsOnlyCleanupAndRevocation(t *testing.T) {
 	h.mustSend("alice", nostr.KindRemoveUser, storetest.P("carol"))
 	h.mustSend("dave", nostr.KindLeaveRequest)
 	require.Equal(t, rolesByKey("alice", "owner", "bob", "guest"), h.members())
+	h.mustReject(policy.ChannelArchived.Message, "dave", nostr.KindJoinRequest)
 	before := h.channelVersion()
 	h.mustSend("alice", nostr.KindEditMetadata, tag("visibility", "private"))
 	require.Greater(t, h.channelVersion(), before)

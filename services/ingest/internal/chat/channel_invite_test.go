@@ -106,3 +106,9 @@ func TestInvite_RevokedWhenCreatorsOwnerIsBanned(t *testing.T) {
 	v, _ = h.send("carol", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
 	require.Equal(t, channel.JoinDenied, v)
 }
+
+func TestInvite_IsLimitedPerChannel(t *testing.T) {
+	ch := &channel.Channel{Exists: true, ActorRole: channel.RoleOwner}
+	require.Zero(t, (&channel.CreateInvite{}).Authorize(ch, 99))
+	require.Contains(t, (&channel.CreateInvite{}).Authorize(ch, 100).Message, "invite limit reached")
+}

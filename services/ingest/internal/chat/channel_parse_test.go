@@ -5,10 +5,12 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
@@ -222,5 +224,39 @@ func TestParse_ConversationCommands(t *testing.T) {
 		require.True(t, ok, c.name)
 		require.Equal(t, tenant.ID(1), key.Community)
 		require.False(t, nostr.ValidChannelID(key.H), "the lock name must not collide with a channel")
+	}
+}
+
+func TestCheck_BoundsSizes(t *testing.T) {
+	type options = []nostrtest.Option
+	hall := nostrtest.Channel("hall")
+	padded := func(n int) nostrtest.Option {
+		return nostrtest.Content(fmt.Sprintf("%-*s", n, `{"ephemeral_channel_id":"`+uuid.NewString()+`"}`))
+	}
+	for want, tc := range map[string]struct {
+		kind  nostr.Kind
+		limit int
+		build func(n int) options
+	}{
+		"huddle content exceeds": {nostr.KindHuddleEnded, 512, func(n int) options { return options{hall, padded(n)} }},
+		"content exceeds maximum size": {nostr.KindIdentityArchiveRequest, 4096, func(n int) options {
+			return options{nostrtest.Tag("-"), storetest.P("bob"), padded(n)}
+		}},
+		"the note must have at most": {nostr.KindGrantApproval, 4096, func(n int) options {
+			return options{nostrtest.Tag("d", nostr.ID{1}.String()), padded(n)}
+		}},
+		"too many imeta tags": {nostr.KindChat, 100, func(n int) options {
+			return append(slices.Repeat(options{nostrtest.Tag("imeta", "url /a")}, n), hall)
+		}},
+		"after 2242": {nostr.KindChat, 0, func(n int) options {
+			return options{hall, nostrtest.CreatedAt(commitlog.MaxCreatedAt + int64(n))}
+		}},
+	} {
+		check := func(n int) string {
+			_, v := storetest.Check(nostrtest.Event(t, "bob", append(tc.build(n), nostrtest.Kind(tc.kind))...))
+			return v.Message
+		}
+		require.Empty(t, check(tc.limit), want)
+		require.Contains(t, check(tc.limit+1), want)
 	}
 }

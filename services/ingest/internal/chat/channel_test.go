@@ -195,3 +195,24 @@ func TestEdit_RejectsJoinRoleThatNobodyCouldGet(t *testing.T) {
 	_, v := storetest.Check(nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindCreateChannel), asMember, tag("closed")))
 	require.Equal(t, message, v.Message)
 }
+
+// No command gives a participant a role, so these checks are the second line of defense.
+func TestAuthorize_NoRoleChangesWhoReadsADM(t *testing.T) {
+	for operation, authorize := range map[string]func(*channel.Channel) policy.Verdict{
+		"open":   (&channel.Edit{Private: new(false)}).Authorize,
+		"invite": func(ch *channel.Channel) policy.Verdict { return (&channel.CreateInvite{}).Authorize(ch, 0) },
+		"remove": func(ch *channel.Channel) policy.Verdict { return (&channel.RemoveUser{}).Authorize(ch, false) },
+		"join": func(ch *channel.Channel) policy.Verdict {
+			ch.ActorRole = ""
+			return (&channel.Join{}).Authorize(ch, true)
+		},
+	} {
+		ch := &channel.Channel{
+			Exists: true, Spec: channel.Spec{Private: true, Type: channel.Stream},
+			ActorRole: channel.RoleOwner, TargetRole: channel.RoleMember,
+		}
+		require.Zero(t, authorize(ch), operation)
+		ch.Type = channel.Direct
+		require.Contains(t, authorize(ch).Message, "DM", operation)
+	}
+}

@@ -175,3 +175,30 @@ func TestGroups_RefuseInvalidChanges(t *testing.T) {
 	require.Equal(t, design, details.Name)
 	require.Empty(t, details.Members)
 }
+
+func TestGroups_EnforceLimits(t *testing.T) {
+	t.Parallel()
+	f := newGroupFixture(t)
+	f.Exec(`INSERT INTO ingest.groups (community_id, handle, name, source)
+SELECT $1, 'g' || n, 'Group', 'manual' FROM generate_series(1, $2) AS n`, api.MaxGroups-2)
+	f.create("last")
+	_, err := api.CreateGroup.Call(t.Context(), f.As("admin"), api.GroupRequest{Handle: "extra"})
+	require.ErrorContains(t, err, "too many groups")
+
+	f.Exec(`UPDATE ingest.groups SET member_count = $2 WHERE community_id = $1 AND handle = 'last'`, api.MaxGroupMembers-1)
+	_, err = api.UpdateGroup.Call(t.Context(), f.As("admin"), api.GroupUpdate{Handle: "last", Add: pubKeys("ann", "ben")})
+	require.ErrorContains(t, err, "too many members")
+	f.add("last", "ann")
+
+	link := func(handle string) error {
+		_, err := api.LinkGroup.Call(t.Context(), f.As("lead"), api.GroupLink{Handle: handle, Channel: studio})
+		return err
+	}
+	f.Exec(`INSERT INTO ingest.group_channels (community_id, channel_id, handle, created_by)
+SELECT community_id, id, 'g' || n, created_by FROM ingest.channels, generate_series(2, $2) AS n
+WHERE community_id = $1`, api.MaxGroupsPerChannel)
+	require.NoError(t, link(design))
+	require.ErrorContains(t, link("last"), "too many links")
+	f.MustSend("lead", nostr.KindEditMetadata, studio, nostrtest.Tag("archived", "true"))
+	require.ErrorContains(t, link(design), "archived")
+}

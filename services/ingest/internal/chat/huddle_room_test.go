@@ -131,6 +131,9 @@ func TestHuddle_ValidatesLifecycle(t *testing.T) {
 	require.Contains(t, f.announce("bob", started, own, own), "must be another private")
 	f.CreateChannel("news", nostrtest.Tag("restricted"))
 	require.Equal(t, policy.NotChannelMember.Message, f.announce("bob", started, "news", own))
+	f.CreateChannel("attic")
+	f.MustSend("owner", nostr.KindEditMetadata, "attic", nostrtest.Tag("archived", "true"))
+	require.Equal(t, policy.ChannelArchived.Message, f.announce("bob", started, "attic", own))
 	require.Contains(t, f.announce("bob", ended, "hall", own), "no such huddle")
 
 	require.Empty(t, f.announce("bob", started, "hall", own))

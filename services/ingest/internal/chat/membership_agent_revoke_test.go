@@ -63,6 +63,10 @@ func TestRevokeAgent_DoesNotAffectOtherUsersKeys(t *testing.T) {
 	revoke(f, "bot", "carol")
 	revoke(f, "bob", "carol")
 	f.MustAccept(f.ValidatedEvent("bot"), f.ValidatedEvent("bob"))
+
+	require.Contains(t, revoke(f, "bob", "bob"), "your own key")
+	f.PutMember(f.Community, "bot", policy.RoleOwner)
+	require.Contains(t, revoke(f, "bot", "bob"), "owns the community")
 }
 
 func TestRevokeAgent_FreesQuota(t *testing.T) {

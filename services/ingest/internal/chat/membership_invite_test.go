@@ -52,7 +52,10 @@ func TestInvite_Lifecycle(t *testing.T) {
 	require.Equal(t, policy.RoleMember, role)
 	_, err = claim(closed, "bob", invite.Code)
 	require.ErrorIs(t, err, membership.ErrInviteUsedUp)
-	_, err = claim(closed, "bob", mint(-time.Second, 0).Code)
+	expired := mint(-time.Second, 0).Code
+	require.Equal(t, membership.InviteExpired,
+		f.Submit(f.Command(closed, "bob", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", expired))))
+	_, err = claim(closed, "bob", expired)
 	require.ErrorIs(t, err, membership.ErrInviteExpired)
 	v := f.Submit(f.Command(closed, "bob", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", mint(time.Hour, 0).Code)))
 	require.Equal(t, membership.Welcome, v)
@@ -265,4 +268,20 @@ func TestInviteOwner_WorksOnce(t *testing.T) {
 	role, err = claim("bob", code)
 	require.ErrorIs(t, err, membership.ErrAlreadyMember)
 	require.Equal(t, policy.RoleMember, role)
+}
+
+func TestMintInvite_SeesDemotionDuringLockWait(t *testing.T) {
+	f := newClosedFixture(t)
+	mint := func() error {
+		_, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("admin"), policy.RoleMember, time.Hour, 0)
+		return err
+	}
+	require.NoError(t, mint())
+	release := f.HoldLock(f.Community)
+	done := make(chan error, 1)
+	go func() { done <- mint() }()
+	f.AwaitWaiters(1)
+	f.Exec(`UPDATE ingest.community_members SET role = 'member' WHERE community_id = $1 AND role = 'admin'`)
+	release()
+	require.ErrorIs(t, <-done, membership.ErrNotModerator)
 }
