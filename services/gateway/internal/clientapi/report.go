@@ -42,7 +42,12 @@ func (a *API) publishReport(ctx context.Context, req request, raw []byte) (err e
 	if err != nil {
 		return err
 	}
-	v := a.Publisher.Publish(ctx,
-		submit.Event{Community: req.community.ID, Principal: req.principal(), ID: ev.ID, Raw: raw, Origin: req.Origin})
+	if err := a.chargeEvent(req, len(raw)); err != nil {
+		return err
+	}
+	v := a.Publisher.Publish(ctx, submit.Event{
+		Community: req.community.ID, Principal: req.principal(), Person: req.Person(), ID: ev.ID, Raw: raw,
+		Origin: req.Origin,
+	})
 	return v.Err()
 }
