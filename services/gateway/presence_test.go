@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
@@ -113,7 +114,9 @@ func TestHeartbeat_ReachesIngestIfInDoubt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				u := newOnlineUser(t)
-				elapse(10 * time.Second)
+				elapse(time.Minute)
+				require.Zero(t, u.submissions(u.heartbeat("alice")), "a plain heartbeat after this pause ends at the gateway")
+				elapse(time.Minute)
 				require.Equal(t, 1, u.submissions(next(u)))
 			})
 		})
@@ -192,6 +195,20 @@ func TestPoll_BatchesOnePollOfAPerson(t *testing.T) {
 		require.Zero(t, time.Since(start), "the second poll takes one of Alice's own query slots")
 		require.Equal(t, 1, gw.Presence.Queries()-queries)
 		waiting.Wait()
+	})
+}
+
+func TestPoll_ShowsAGuestOnlyItsPeers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.New(t)
+		guest := nostrtest.PubKey("guest")
+		peer := nostrtest.PubKey("peer")
+		gw.Search.WithLock(func() { gw.Search.Guests = []*searchv1.Guest{{Pubkey: guest[:], Peers: [][]byte{peer[:]}}} })
+		for name, want := range map[string]string{"peer": `["online"]`, "stranger": `[]`} {
+			gw.Presence.Announce(nostrtest.PubKey(name), "online")
+			_, response := gw.Post("guest", "/query", presencePoll(name))
+			require.JSONEq(t, want, response, name)
+		}
 	})
 }
 

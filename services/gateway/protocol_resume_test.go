@@ -78,3 +78,15 @@ func TestResume_UnknownPositionExpiresCursor(t *testing.T) {
 		require.Equal(t, wire.CursorExpired, c.Expect(wire.LabelClosed).Message)
 	})
 }
+
+func TestResume_PositionThatFanoutLosesExpiresCursor(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.New(t)
+		c := gw.Login(gatewaytest.OpenHost, "alice")
+		startResumable(t, gw, c)
+		link := gw.Fanouts[0].Link(t)
+		link.SendLost(fault.NotFound, link.Handles(gatewaytest.OpenCommunity, "")...)
+		require.Equal(t, wire.CursorExpired, c.Expect(wire.LabelClosed).Message)
+	})
+}

@@ -48,6 +48,8 @@ func TestPlan_RejectsOtherUsersPrivateEvents(t *testing.T) {
 				require.JSONEq(t, `{"code":"forbidden","error":"restricted: `+tt.message+`"}`, body)
 			}
 		}
+		_, response := gw.Post("alice", "/search", `{"query":"x","kinds":[1059]}`)
+		require.Contains(t, response, pGated)
 		require.Empty(t, gw.Search.Queries())
 		for _, filters := range []string{
 			`{}`, `{"kinds":[44100],"#p":["` + alice + `"]}`, `{"kinds":[1059],"ids":["` + bob + `"]}`,

@@ -1,7 +1,9 @@
 package gateway_test
 
 import (
+	"context"
 	"fmt"
+	"net/http"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
@@ -130,5 +133,58 @@ func TestGateway_ThrottlesExcessBytesPerIP(t *testing.T) {
 		require.Empty(t, c.Frames, "the flooding client should be delayed")
 		c.ExpectEOSE("a")
 		require.GreaterOrEqual(t, time.Since(flood), 200*time.Millisecond)
+	})
+}
+
+func TestGateway_LimitsSignInsPerNetwork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.New(t, gatewaytest.WithHTTPBackend(func(http.ResponseWriter, *http.Request) {}))
+		attempt := func() string {
+			_, _, response := gw.Request(http.MethodPost, gatewaytest.OpenHost, "/oauth/device", nil)
+			return response
+		}
+		for range 600 {
+			require.Empty(t, attempt())
+		}
+		require.Contains(t, attempt(), "too many sign-ins")
+	})
+}
+
+func TestGateway_LimitsInvitesOverWebSocket(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		created := make(chan struct{}, 11)
+		gw := gatewaytest.New(t,
+			gatewaytest.WithHTTPBackend(func(http.ResponseWriter, *http.Request) { created <- struct{}{} }))
+		c := gw.Login(gatewaytest.OpenHost, "alice")
+		for range cap(created) {
+			c.Send(`["REQ","s",{"kinds":[28935]}]`)
+			c.ExpectEOSE("s")
+		}
+		require.Len(t, created, 10)
+	})
+}
+
+func TestGateway_LimitsConcurrentCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const maxCounts = 32
+		gw := gatewaytest.New(t)
+		blocked, release := context.WithCancel(t.Context())
+		defer release()
+		gw.Search.WithLock(func() {
+			gw.Search.OnCount = func(*searchv1.CountRequest) (uint64, error) {
+				<-blocked.Done()
+				return 0, nil
+			}
+		})
+		c := gw.Login(gatewaytest.OpenHost, "alice")
+		for range maxCounts + 1 {
+			c.Send(`["COUNT","c",{}]`)
+		}
+		require.Equal(t, quotaMessage, c.Expect(wire.LabelClosed).Message)
+		release()
+		for range maxCounts {
+			c.Expect(wire.LabelCount)
+		}
+		c.ExpectOpen()
 	})
 }

@@ -1,7 +1,9 @@
 package clientapi
 
 import (
+	"context"
 	"net/http"
+	"net/http/httptest"
 	"sync"
 	"testing"
 
@@ -43,4 +45,31 @@ func TestToolCall_HoldsNoSlotWhileItWaits(t *testing.T) {
 	}
 	third := &toolCall{api: a, quotaOwner: limit.QuotaOwner{Community: 3, Person: nostr.PubKey{2}}}
 	require.NoError(t, third.start())
+}
+
+func TestToolCall_LimitsAPersonsCallsAndWaits(t *testing.T) {
+	t.Parallel()
+	a := &API{toolCalls: limit.NewShares(nil, "calls", toolCalls), toolWaits: limit.NewShares(nil, "waits", toolWaits)}
+	alice := limit.QuotaOwner{Community: 1, Person: nostr.PubKey{1}}
+	newCall := func() *toolCall {
+		return &toolCall{api: a, quotaOwner: alice, size: 1, next: undecided{make(chan struct{}, 1)}}
+	}
+	for range 16 {
+		require.NoError(t, newCall().start())
+	}
+	require.ErrorIs(t, newCall().start(), errTooManyToolCalls)
+
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	wait := func() error {
+		r := httptest.NewRequestWithContext(canceled, http.MethodGet, awaitPath+"1", nil)
+		_, err := newCall().RoundTrip(r) //nolint:bodyclose // there is no response
+		return err
+	}
+	for range 64 {
+		require.ErrorIs(t, wait(), context.Canceled)
+		_, refusal := a.toolWaits.TryAcquire(alice, 1)
+		require.Nil(t, refusal)
+	}
+	require.ErrorIs(t, wait(), errTooManyToolCalls)
 }

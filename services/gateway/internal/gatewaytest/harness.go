@@ -137,7 +137,8 @@ func start(tb testing.TB, listener *bufconn.Listener, cfg gateway.Config, opts [
 	h := &Harness{
 		TB: tb, listener: listener, memory: rpc.NewMemory(), stops: make(map[string]func()),
 		servers: make(map[string]*rpc.Server),
-		Ingests: []*Ingest{{}}, Fanouts: []*Fanout{newFanout()}, Tokens: &Tokens{}, Agents: &Agents{},
+		Ingests: []*Ingest{{}}, Fanouts: []*Fanout{newFanout()}, Agents: &Agents{},
+		Tokens:   &Tokens{Credentials: map[string]*ingestv1.VerifyTokenResponse{}},
 		Presence: &Presence{Sessions: make(chan *ingestv1.Session, 16)},
 		Search: &Search{Hosts: map[string]*searchv1.ResolveCommunityResponse{
 			OpenHost: {
@@ -165,6 +166,7 @@ func start(tb testing.TB, listener *bufconn.Listener, cfg gateway.Config, opts [
 	deps.Fanout = h.peers(targets)
 	deps.Search = h.peers([]string{h.serve("search-0", func(r grpc.ServiceRegistrar) {
 		searchv1.RegisterSearchServiceServer(r, h.Search)
+		searchv1.RegisterTimelineServiceServer(r, timeline{})
 	})})
 
 	if h.backend != nil {
@@ -193,6 +195,7 @@ func (h *Harness) StartIngest(i int) string {
 		ingestv1.RegisterIngestServiceServer(r, h.Ingests[i])
 		ingestv1.RegisterTokenServiceServer(r, h.Tokens)
 		ingestv1.RegisterOverlayServiceServer(r, overlays{})
+		ingestv1.RegisterReadServiceServer(r, reads{})
 		ingestv1.RegisterAgentServiceServer(r, h.Agents)
 		ingestv1.RegisterPresenceServiceServer(r, h.Presence)
 	})

@@ -178,6 +178,8 @@ type Tokens struct {
 	mu   sync.Mutex
 	Down bool
 	Used map[string]*ingestv1.ConsumeTokenRequest
+	// Credentials holds the sessions and API tokens, by secret.
+	Credentials map[string]*ingestv1.VerifyTokenResponse
 }
 
 // ConsumeToken implements ingestv1.TokenServiceServer.
@@ -200,12 +202,17 @@ func (m *Tokens) ConsumeToken(
 	return &ingestv1.ConsumeTokenResponse{}, nil
 }
 
-// VerifyToken implements ingestv1.TokenServiceServer. It knows no credential.
-func (m *Tokens) VerifyToken(context.Context, *ingestv1.VerifyTokenRequest) (*ingestv1.VerifyTokenResponse, error) {
+// VerifyToken implements ingestv1.TokenServiceServer.
+func (m *Tokens) VerifyToken(
+	_ context.Context, req *ingestv1.VerifyTokenRequest,
+) (*ingestv1.VerifyTokenResponse, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.Down {
 		return nil, fault.New(fault.Overloaded, "")
+	}
+	if credential := m.Credentials[string(req.GetSecret())]; credential != nil {
+		return credential, nil
 	}
 	return nil, fault.New(fault.AuthRequired, "unknown credential")
 }
@@ -245,6 +252,15 @@ func (a *Agents) Reset(err error) []*ingestv1.AttestRequest {
 	a.err = err
 	a.requests = nil
 	return requests
+}
+
+// reads accepts every read position.
+type reads struct {
+	ingestv1.UnimplementedReadServiceServer
+}
+
+func (reads) MarkRead(context.Context, *ingestv1.MarkReadRequest) (*ingestv1.MarkReadResponse, error) {
+	return &ingestv1.MarkReadResponse{}, nil
 }
 
 // overlays is a fake signer. For each overlay it returns the JSON string "<kind> <tags> <content>".

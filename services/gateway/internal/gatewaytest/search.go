@@ -43,6 +43,7 @@ type Search struct {
 	AccessErr  error
 	Archived   map[tenant.ID]bool      // by community ID
 	Owners     map[string]nostr.PubKey // by agent public key
+	Guests     []*searchv1.Guest       // returned with every access check
 }
 
 // ResolveCommunity implements searchv1.SearchServiceServer.
@@ -132,6 +133,7 @@ func (s *Search) CheckAccess(
 	}
 	s.MinACLVersion = req.GetMinCommunityAclVersion()
 	resp := &searchv1.CheckAccessResponse{CommunityNotFound: s.Archived[tenant.ID(req.GetCommunity())]}
+	resp.Guests = s.Guests
 	for _, k := range req.GetPubkeys() {
 		allowed := req.GetCommunity() == OpenCommunity
 		if s.Allow != nil {
@@ -225,4 +227,13 @@ func (n *Names) WithLock(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	f()
+}
+
+// timeline finds nothing unread.
+type timeline struct {
+	searchv1.UnimplementedTimelineServiceServer
+}
+
+func (timeline) CountUnread(context.Context, *searchv1.CountUnreadRequest) (*searchv1.CountUnreadResponse, error) {
+	return &searchv1.CountUnreadResponse{}, nil
 }

@@ -1,0 +1,92 @@
+package gateway_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
+)
+
+// issue creates a credential of alice, and returns its secret.
+func issue(gw *gatewaytest.Harness, id string, channels []string, scopes ...string) string {
+	alice := nostrtest.PubKey("alice")
+	secret := api.TokenPrefix + id
+	gw.Tokens.WithLock(func() {
+		gw.Tokens.Credentials[secret] = &ingestv1.VerifyTokenResponse{
+			Id: id, Issuer: alice[:], Scopes: scopes, Channels: channels,
+		}
+	})
+	return secret
+}
+
+func withBearer(gw *gatewaytest.Harness, secret, route, body string) (status int, response string) {
+	method, path, _ := strings.Cut(route, " ")
+	header := http.Header{"Authorization": {"Bearer " + secret}}
+	status, _, response = gw.RequestWithBody(method, gatewaytest.OpenHost, path, header, body)
+	return status, response
+}
+
+func TestToken_ReachesOnlyItsOwnReadPositions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.New(t)
+		lobby := issue(gw, "lobby", []string{"lobby"}, api.ScopeMessagesRead, api.ScopeMessagesWrite)
+		writer := issue(gw, "writer", nil, api.ScopeMessagesWrite)
+		const otherChannel = "one of the API token's channels"
+		for _, tt := range []struct{ secret, route, body, refusal string }{
+			{lobby, "GET /api/unread?channel=lobby", "", ""},
+			{lobby, "GET /api/unread?channel=lobby&channel=board", "", otherChannel},
+			{lobby, "POST /api/read", `{"marks":[{"channel":"lobby"}]}`, ""},
+			{lobby, "POST /api/read", `{"marks":[{"channel":"lobby"},{"channel":"board"}]}`, otherChannel},
+			{writer, "POST /api/read", `{"marks":[{"channel":"lobby"}]}`, "lacks the scope messages:read"},
+		} {
+			status, response := withBearer(gw, tt.secret, tt.route, tt.body)
+			require.Equal(t, tt.refusal == "", status < http.StatusBadRequest, "%v: %s", tt, response)
+			require.Contains(t, response, tt.refusal, tt)
+		}
+	})
+}
+
+func TestToken_SeesOnlyItsKindsAmongRelatedEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.New(t)
+		reaction := nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindReaction))
+		report := nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindReport))
+		page := pageOf(false)
+		page.Related = rawEvents(reaction, report)
+		gw.Search.OnReadPage = func(*searchv1.ReadPageRequest) *searchv1.ReadPageResponse { return page }
+		thread := `[{"#e":["` + strings.Repeat("ab", 32) + `"],"depth_limit":1,"include_aux":true}]`
+		for scope, want := range map[string][]*nostr.Event{
+			api.ScopeAccount: {reaction, report}, api.ScopeMessagesRead: {reaction},
+		} {
+			_, response := withBearer(gw, issue(gw, "reader", nil, scope), "POST /query", thread)
+			require.Equal(t, array(want), response, scope)
+		}
+	})
+}
+
+func TestAuth_RefusesASecondSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.New(t)
+		c := gw.Dial(gatewaytest.OpenHost)
+		login := func(session string) wire.RelayFrame {
+			tag := nostrtest.Tag(api.CredentialTag, issue(gw, session, nil, api.ScopeAccount))
+			ev := nostrtest.Auth(t, "alice", c.Challenge, "ws://"+c.Host, time.Now().Unix(), tag)
+			c.Send(string(wire.AppendClientAuth(nil, nostrtest.Raw(ev))))
+			return c.Expect(wire.LabelOK)
+		}
+		require.True(t, login("laptop").OK)
+		require.Equal(t, "restricted: this connection already has a session", login("phone").Message)
+		require.True(t, login("laptop").OK)
+	})
+}
