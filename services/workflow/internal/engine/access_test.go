@@ -72,3 +72,32 @@ func TestSuspend_OnlyDisablesInArchivedChannel(t *testing.T) {
 	_, err := f.open(hook, admin).Cancel(t.Context(), run)
 	require.NoError(t, err)
 }
+
+func TestStartHook_RequiresAnAdminForOutgoingCalls(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	hook := f.create(onWebhook, "{id: a, action: call_webhook, url: 'https://a.test'}")
+	f.trigger(hook)
+	f.exec(`UPDATE ingest.channel_members SET role = 'member'`)
+	_, err := f.StartHook(t.Context(), hook)
+	require.ErrorIs(t, err, ErrNotFound)
+	require.Equal(t, []string{errOwnerAccess.Code}, column[string](f, `SELECT reason FROM workflow.skips`))
+}
+
+func TestHistory_ReachesOnlyItsOwnRuns(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	hook := f.create(onWebhook, postStep)
+	id := f.trigger(hook)
+	other := f.open(f.create(onWebhook, postStep), owner)
+	_, err := other.Approvals(t.Context(), id)
+	require.ErrorContains(t, err, "run not found")
+	_, err = other.Cancel(t.Context(), id)
+	require.ErrorContains(t, err, "run not found")
+
+	f.finish(id)
+	_, err = f.open(hook, owner).Approvals(t.Context(), id)
+	require.NoError(t, err)
+	_, err = f.open(hook, owner).Cancel(t.Context(), id)
+	require.ErrorContains(t, err, "already completed")
+}

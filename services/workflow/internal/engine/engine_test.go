@@ -310,3 +310,21 @@ func TestPrune_KeepsUnfinishedAndRecentRuns(t *testing.T) {
 	f.pruneAt(time.Now().Add(2 * time.Hour))
 	require.Equal(t, []uuid.UUID{unfinished}, f.runIDs())
 }
+
+func TestAdvance_LimitsCrashesAndTime(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	hook := f.create(onWebhook, "{id: a, action: send_message, text: hi, timeout_secs: 600}")
+	for _, tt := range []struct {
+		attempt int
+		age     time.Duration
+		want    *failure
+	}{{maxCrashes, 0, nil}, {maxCrashes + 1, 0, errCrashed}, {1, time.Hour, errStepTimeout}} {
+		id := f.trigger(hook)
+		f.exec(`UPDATE workflow.runs SET step_started_at = $2 WHERE id = $1`, id, time.Now().Add(-tt.age))
+		_, err := f.advance(t.Context(), advanceArgs{id, f.get(id).revision}, tt.attempt)
+		require.NoError(t, err)
+		require.Equal(t, tt.want, f.get(id).Failure)
+	}
+	require.Len(t, f.messages, 1)
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
@@ -104,4 +105,19 @@ func TestHandleEvents_IgnoresMessageOfEarlierChannelWithTheSameID(t *testing.T) 
 	f.consume(f.HandleEvents)
 	f.awaitCursors()
 	require.Len(t, f.runIDs(), 1)
+}
+
+func TestHandleEvents_StopsTheCursorWhereTheBudgetEnds(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	community := f.create("on: message_posted", postStep).Community
+	f.post(community, nostrtest.Content("first"))
+	f.post(community, nostrtest.Content("second"))
+	oneEvent := limit.Rated(limit.Rate{Per: limit.PerCommunity, PerSecond: 0.01, Burst: 5})
+	f.consume(func(ctx context.Context, b *commitlog.Batch) error {
+		f.triggerTime = limit.NewShares(nil, "", oneEvent)
+		return f.HandleEvents(ctx, b)
+	})
+	f.awaitCursors()
+	require.Len(t, f.runIDs(), 2)
 }

@@ -31,12 +31,15 @@ INSERT INTO workflow.digest_items (community_id, pubkey, message, reasons) VALUE
 		return box.Due
 	}
 	require.True(t, isDue())
+	caller := httpapi.Caller{Community: f.community, PubKey: user}
+	require.NoError(t, f.SetAddress(t.Context(), caller, api.EmailRequest{Address: "sam@club.example"}))
+	pending := api.EmailVerification{Code: column[string](f, `SELECT code FROM workflow.email_codes`)[0]}
 
 	column[bool](f, `UPDATE ingest.communities SET provider_email = true RETURNING true`)
 	require.False(t, isDue(), "an address from before the policy")
-	caller := httpapi.Caller{Community: f.community, PubKey: user}
 	err := f.SetAddress(t.Context(), caller, api.EmailRequest{Address: "sam@home.example"})
 	require.ErrorContains(t, err, "company account")
+	require.ErrorContains(t, f.VerifyAddress(t.Context(), caller, pending), "company account")
 	require.NoError(t, f.SetAddress(t.Context(), caller, api.EmailRequest{Address: "sam@corp.example"}))
 	require.True(t, isDue())
 }

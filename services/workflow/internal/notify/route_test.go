@@ -2,6 +2,7 @@ package notify
 
 import (
 	"crypto/sha256"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -19,6 +20,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
+func TestMain(m *testing.M) { pgtest.Reuse{M: m}.Run() }
+
 // fixture is an open community with one open channel. The users whose names start with "member" are
 // members of the community.
 type fixture struct {
@@ -33,9 +36,6 @@ func keyOf(name string) nostr.PubKey { return sha256.Sum256([]byte(name)) }
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs its own database; run make test-all")
-	}
 	f := &fixture{T: t, admin: pgtest.New(t)}
 	cfg := f.admin.Config()
 	cfg.ConnConfig.RuntimeParams["role"] = "apiary_workflow"
@@ -211,4 +211,33 @@ SELECT community_id, id, 0, $1, sha256('member1'), $2, $1 FROM ingest.channels R
 	require.Empty(t, reply("member2"))
 	require.Equal(t, []string{"member2"}, reply("member1"))
 	require.Equal(t, []string{"member1"}, reply("member2"))
+}
+
+func TestRoute_QueuesTheMessagesBeyondItsTerms(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.subscribe([]string{"outage"}, "member")
+	var text strings.Builder
+	for i := range maxTerms + 1 {
+		fmt.Fprintf(&text, "w%d ", i)
+	}
+	job := f.post("author", text.String())
+	job.Seqs = append(job.Seqs, f.post("author", "outage").Seqs...)
+	require.Empty(t, f.notified(job))
+	rest := column[routeArgs](f, `SELECT args FROM workflow.river_job`)
+	require.Len(t, rest, 1)
+	require.Equal(t, []string{"member"}, f.notified(rest[0]))
+}
+
+func TestRoute_ChargesRemindersToTheirBudget(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.subscribe(nil, "member", "visitor")
+	job := routeArgs{Community: f.community}
+	for _, name := range []string{"unsubscribed", "visitor", "member"} {
+		job.Reminders = append(job.Reminders, reminder{nostr.ID{1}, keyOf(name), time.Now()})
+	}
+	require.Equal(t, []string{"member", "visitor"}, f.notified(job))
+	f.budgets.direct.Spend(limit.QuotaOwner{Community: f.community, NonMember: true}, 3600*communityRate, time.Now())
+	require.Equal(t, []string{"member"}, f.notified(job))
 }
