@@ -301,7 +301,11 @@ func TestAPI_RejectsBadRequests(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, http.StatusBadRequest, resp.StatusCode, "%s: %s", path, resp.Body)
 	}
-	_, err := api.ListAuditEntries.Call(t.Context(), f.client(1, member), api.AuditQuery{})
+	most := strings.Repeat("a,", 15) + "a"
+	require.NotEmpty(t, f.entries(1, "exclude="+most))
+	_, err := api.ListAuditEntries.Call(t.Context(), f.client(1, admin), api.AuditQuery{Exclude: most + ",a"})
+	require.ErrorContains(t, err, "at most 16 actions")
+	_, err = api.ListAuditEntries.Call(t.Context(), f.client(1, member), api.AuditQuery{})
 	require.ErrorContains(t, err, "only owners and admins")
 }
 

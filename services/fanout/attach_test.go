@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -172,6 +173,7 @@ func TestAttach_RejectsInvalidRequests(t *testing.T) {
 		4: func(s *fanoutv1.Subscribe) { s.Filters[0].Kinds = []uint32{1 << 20} },
 		5: func(s *fanoutv1.Subscribe) { s.Filters[0].Tags[0].Values[0] = nil },
 		6: func(s *fanoutv1.Subscribe) { s.Filters[0].Kinds = make([]uint32, maxValues+1) },
+		7: func(s *fanoutv1.Subscribe) { s.Filters = slices.Repeat(s.Filters, maxFilters+1) },
 	}
 	for handle, mutate := range bad {
 		g.send(subscribe(handle, "hive", chats, mutate))
