@@ -17,6 +17,9 @@ func TestConfig_Validate(t *testing.T) {
 		"requires s3.bucket": func(c *media.Config) { c.RedirectTTL = time.Minute },
 		`not ".exe"`:         func(c *media.Config) { c.DenyTypes = []string{".exe"} },
 		"max-uploads":        func(c *media.Config) { c.MaxUploads = 1 },
+		"at most 4GiB":       func(c *media.Config) { c.Git.MaxRepoSize = 4<<30 + 1 },
+		"at most 1h":         func(c *media.Config) { c.Git.Timeout = time.Hour + 1 },
+		"git.cache-size":     func(c *media.Config) { c.Git.CacheSize = c.Git.MaxRepoSize },
 	} {
 		cfg := config.MustDefault(media.Config{})
 		require.NoError(t, cfg.Validate())

@@ -24,6 +24,8 @@ type workshop struct {
 	// local has the branch fix, whose commit is one ahead of main.
 	local  gittest.Repo
 	commit string
+	// token lets Alice push.
+	token string
 }
 
 func newWorkshop(h hosting) *workshop {
@@ -38,7 +40,8 @@ func newWorkshop(h hosting) *workshop {
 		api.TokenRequest{Name: "git", Grant: api.Grant{Scopes: []string{api.ScopeReposWrite}}})
 	require.NoError(h.t, err)
 	w.commit = w.local.Commit("fix", w.local.Commit("main", "", 1), 1)
-	w.local.Git(w.remote(token.Secret, "push", "main")...)
+	w.token = token.Secret
+	w.local.Git(w.remote(w.token, "push", "main")...)
 	return w
 }
 
@@ -118,6 +121,9 @@ func testTurnBranch(t *testing.T, h hosting) {
 	w := newWorkshop(h)
 	turn := h.ask(w.alice, w.agent, "dev")
 	other := h.ask(w.alice, w.agent, "dev")
+	w.local.Git(w.remote(w.token, "push", ":main")...)
+	w.local.Fails("cannot push the default branch", w.pushFix(turn)...)
+	w.local.Git(w.remote(w.token, "push", "main")...)
 	w.local.Git(w.pushFix(turn)...)
 	for refspec, want := range map[string]string{
 		"fix:main":             "only its thread's branch",

@@ -1,9 +1,12 @@
 package git_test
 
 import (
+	"bytes"
+	"compress/gzip"
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,11 +25,16 @@ func (f *fixture) rawFetch(r replica, version int, lines ...string) string {
 		}
 		body.WriteString(line)
 	}
-	req, err := http.NewRequestWithContext(f.Context(), http.MethodPost, r.url+"/git-upload-pack",
-		strings.NewReader(body.String()))
+	header := http.Header{
+		"Content-Type": {"application/x-git-upload-pack-request"}, "Git-Protocol": {fmt.Sprint("version=", version)},
+	}
+	return f.postFetch(r, header, strings.NewReader(body.String()))
+}
+
+func (f *fixture) postFetch(r replica, header http.Header, body io.Reader) string {
+	req, err := http.NewRequestWithContext(f.Context(), http.MethodPost, r.url+"/git-upload-pack", body)
 	require.NoError(f, err)
-	req.Header.Set("Content-Type", "application/x-git-upload-pack-request")
-	req.Header.Set("Git-Protocol", fmt.Sprint("version=", version))
+	req.Header = header
 	resp, err := new(http.Client).Do(req)
 	require.NoError(f, err)
 	defer resp.Body.Close()
@@ -68,6 +76,28 @@ func TestFetch_BoundsTheCostOfARequest(t *testing.T) {
 	t.Run("refuses other costly arguments", func(t *testing.T) {
 		require.Contains(t, fetch(numbered("deepen-not v%d", 100)...), "ERR too many deepen-not")
 		require.Contains(t, f.rawFetch(r, 2, "command=object-info", "0001", "size", "oid "+tip, "0000"), "ERR ")
+	})
+	t.Run("refuses too many markers", func(t *testing.T) {
+		require.Contains(t, fetch(slices.Repeat([]string{"0001"}, 1023)...), "ERR the fetch request is malformed")
+	})
+	t.Run("checks the body's type and decompressed size", func(t *testing.T) {
+		const request = "application/x-git-upload-pack-request"
+		const list = "0014command=ls-refs\n0000"
+		for _, tt := range []struct{ contentType, body, want string }{
+			{request, list, tip},
+			{"text/plain", list, "Content-Type must be"}, // as from another site's form
+			{request, list[:10], "malformed"},
+			{request, strings.Repeat("0", 10<<20+1), "too large"},
+		} {
+			var body bytes.Buffer
+			compressor := gzip.NewWriter(&body)
+			io.WriteString(compressor, tt.body)
+			require.NoError(t, compressor.Close())
+			header := http.Header{
+				"Content-Type": {tt.contentType}, "Content-Encoding": {"gzip"}, "Git-Protocol": {"version=2"},
+			}
+			require.Contains(t, f.postFetch(r, header, &body), tt.want)
+		}
 	})
 	t.Run("ignores what only costs time", func(t *testing.T) {
 		repeated := f.rawFetch(r, 2, "command=fetch", "0001", "want "+tip, "have "+tip, "have "+tip, "0000")

@@ -136,3 +136,13 @@ func TestCache_SurvivesPanicInDownload(t *testing.T) {
 	f.local.Fails("503", "fetch", r.url)
 	require.Zero(t, r.Cache.Used())
 }
+
+func TestPush_FailsIfItsReservationWasCollected(t *testing.T) {
+	f := newFixture(t, objstore.Config{})
+	r := f.start()
+	f.local.Commit("main", "", 1)
+	f.store.beforeNextPut(func() { f.exec(`DELETE FROM media.garbage`) })
+	f.local.Fails("the pack expired", "push", r.url, "main")
+	require.Empty(t, f.local.Git("ls-remote", r.url))
+	f.local.Git("push", r.url, "main")
+}

@@ -7,7 +7,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
+	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	"github.com/apiary-relay/apiary/pkg/testkit/gittest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
@@ -112,4 +114,18 @@ func TestMerge_ObeysARuleThatArrivesMeanwhile(t *testing.T) {
 	_, err := b.merge(b.review())
 	require.ErrorContains(t, err, "require-patch")
 	f.requireMirrored()
+}
+
+func TestMerge_RequiresTheScopeToRead(t *testing.T) {
+	t.Parallel()
+	f, _, _ := branched(t)
+	review := f.publish().review()
+	r := f.start()
+	merge := func(scopes ...string) error {
+		caller := httpapi.Caller{Community: 1, PubKey: site.Owner, Grant: &api.Grant{Scopes: scopes}}
+		_, err := browser{t, apitest.Client(r.backend.Config.Handler, caller)}.merge(review)
+		return err
+	}
+	require.ErrorContains(t, merge(api.ScopeReposWrite), "lacks the scope "+api.ScopeReposRead)
+	require.NoError(t, merge(api.ScopeReposWrite, api.ScopeReposRead))
 }

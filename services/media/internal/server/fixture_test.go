@@ -55,6 +55,7 @@ type fixture struct {
 	spoolSize int64
 	s3        objstore.Config
 	gateway   *httptest.Server
+	importer  *server.Importer
 }
 
 type option func(*fixture)
@@ -97,6 +98,7 @@ func (f *fixture) start() {
 		Catalog: f.catalog, Spool: uploads, Log: log, Meter: noop.Meter{}, Members: members.New(f.catalog, nil),
 	})
 	require.NoError(f, err)
+	f.importer = handler.Importer
 	backend := httptest.NewServer(apitest.Partial(handler.Mux))
 	f.Cleanup(backend.Close)
 	backend.Client().Transport.(*http.Transport).ExpectContinueTimeout = time.Minute

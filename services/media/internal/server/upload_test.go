@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
 
 func TestUpload_StoresOneCopyPerCommunity(t *testing.T) {
@@ -72,6 +73,7 @@ func TestUpload_RejectsBadInputAndStoresNothing(t *testing.T) {
 	send("PUT /media", blossom.Media, other, "other").fails(415, "cannot be removed")
 	send("PUT /media/upload", blossom.Upload, other, "other").fails(401, "X-SHA-256")
 	send("PUT /media/upload", blossom.Upload, other, "x", "X-SHA-256", other.String()).fails(401, "x tag")
+	send("PUT /media/upload", blossom.Upload, other, "other", "X-SHA-256", other.String()).fails(415, "only JPEG")
 	alice.startPut("aborted")(io.ErrClosedPipe).is(0)
 	require.NoDirExists(t, f.dir+"/blobs")
 }
@@ -122,6 +124,19 @@ func TestUpload_RechecksAccessAtCommit(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 1, deleted, "a rejected upload must not wait for its reservation to expire")
 	require.Empty(t, bob.collect())
+}
+
+func TestUpload_RechecksTheQuotaAfterEachStage(t *testing.T) {
+	f := newFixture(t, func(f *fixture) { f.catalog.CommunityQuota = 4 << 10 }) // one file
+	bob := f.user(openHost, "bob")
+	finish := bob.startPut("receiving")
+	written := catalog.Blob{Hash: hashOf("written"), Size: 7}
+	require.NoError(t, f.catalog.Write(t.Context(), bob.id(), &written, strings.NewReader("written"), nil))
+	f.user(openHost, "alice").put("first").is(200)
+
+	finish(nil).fails(429, "storage quota")
+	require.ErrorContains(t, f.catalog.Commit(t.Context(), bob.id(), &written, 1), "storage quota")
+	require.Len(t, f.collect(), 1)
 }
 
 func TestUpload_StalledClientCannotFillSpool(t *testing.T) {
@@ -237,7 +252,7 @@ func TestMirror_FetchesOnlyAllowedOrigins(t *testing.T) {
 	f := newFixture(t, func(f *fixture) { f.cfg.MirrorAllow, f.cfg.MaxBlobSize = []string{"127.0.0.1"}, 100 })
 	alice := f.user(openHost, "alice")
 	mirror := func(url string) response {
-		body := strings.NewReader(fmt.Sprintf(`{"url":%q}`, url))
+		body := io.MultiReader(strings.NewReader(fmt.Sprintf(`{"url":%q}`, url))) // without Content-Length
 		return f.do(alice.request("PUT /mirror", blossom.Upload, hashOf("data"), body))
 	}
 	mirror("file:///etc/passwd").fails(400, "http or https")
@@ -248,6 +263,9 @@ func TestMirror_FetchesOnlyAllowedOrigins(t *testing.T) {
 	mirror(origin.URL+"/echo/other").fails(409, "does not match")
 	mux.Handle("/large", http.RedirectHandler("/echo/"+strings.Repeat("x", 101), http.StatusFound))
 	mirror(origin.URL+"/large").fails(413, "limit")
+	mux.HandleFunc("/declared", func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Length", "101") })
+	mirror(origin.URL+"/declared").fails(413, "limit")
+	mirror(origin.URL+"/moved?"+strings.Repeat("x", 16<<10)).fails(400, "JSON object")
 	mirror(origin.URL + "/moved").is(200)
 	require.Equal(t, "data", alice.get("data").body)
 }
