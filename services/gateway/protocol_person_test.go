@@ -76,7 +76,7 @@ func TestHTTP_ChargesTheKeyAndItsPerson(t *testing.T) {
 		},
 		"report": func(gw *gatewaytest.Harness, author string) (int, string) { return putReport(gw, author) },
 		"request": func(gw *gatewaytest.Harness, author string) (int, string) {
-			return gw.Get(author, "/api/unread", "/api/unread")
+			return gw.Post(author, "/api/read", `{"marks":[{"channel":"lobby"}]}`)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
