@@ -2,6 +2,8 @@ package apiary_test
 
 import (
 	"flag"
+	"path"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -65,4 +67,33 @@ func TestStatements_KeepTheirKeys(t *testing.T) {
 	if t.Failed() {
 		t.Log(`See "SQL" in .github/CONTRIBUTING.md.`)
 	}
+}
+
+// readsHiddenEvents counts, by file, the statements that also read the text of expired and removed events.
+var readsHiddenEvents = map[string]int{
+	// These delete, hide, replace or restore the events.
+	"events/deletion.go": 2, "events/hide.go": 1, "events/maintenance.go": 1, "events/reserve.go": 1,
+	"events/vanish.go": 1, "importer/state_server.go": 1, "personaldata/copies.go": 1, "retention/survey.go": 2,
+	"retention/sweep.go": 1, "trash/trash.go": 1,
+	// These read state that the relay has signed.
+	"channel/pins.go": 1, "events/sign.go": 1, "relaykey/resign.go": 1,
+	// These check a write, and return no text to the client.
+	"authstate/attachments.go": 1, "channel/member_add.go": 1, "keytransfer/archive.go": 1,
+	// The export of a legal hold includes removed events.
+	"retention/hold.go": 1,
+}
+
+func TestStatements_ReadOnlyUnexpiredEvents(t *testing.T) {
+	t.Parallel()
+	body := regexp.MustCompile(`\bbody\b`)
+	unexpired := regexp.MustCompile(`\.expires_at IS NULL OR \w+\.expires_at > `)
+	found := map[string]int{}
+	for _, d := range stmt.Declared() {
+		if d.Row != nil && strings.Contains(d.SQL, "ingest.events") && body.MatchString(d.SQL) &&
+			!unexpired.MatchString(d.SQL) {
+			file, _, _ := strings.Cut(path.Base(d.Source), ":")
+			found[path.Base(path.Dir(d.Source))+"/"+file]++
+		}
+	}
+	require.Equal(t, readsHiddenEvents, found, "use access.VisibleEvent or access.Live, or list the statement")
 }

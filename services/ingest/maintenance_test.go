@@ -166,3 +166,40 @@ func TestMaintenance_UsesDatabaseClock(t *testing.T) {
 		})
 	}
 }
+
+func TestMaintenance_DeletesOnlyExpiredRows(t *testing.T) {
+	h := newHarness(t)
+	r := h.start("one")
+	community := h.createCommunity(r, "one.example", open)
+	h.openStream(r).mustAccept(submitAs(community, event(t, "owner", nostrtest.Kind(nostr.KindCreateChannel),
+		nostrtest.Channel("hall"), nostrtest.Tag("name", "hall")), "owner"))
+	tables := map[string]struct{ columns, values string }{
+		"banned_pubkeys":   {"community_id, pubkey, decided_by", "community_id, hash, hash"},
+		"channel_invites":  {"community_id, channel_id, code_hash, created_by", "community_id, id, hash, hash"},
+		"commands":         {"community_id, id", "community_id, hash"},
+		"invites":          {"community_id, code_hash, role, created_by", "community_id, hash, 'member', hash"},
+		"message_requests": {"community_id, key, event_id", "community_id, hash, hash"},
+		"timeouts":         {"community_id, pubkey, decided_by", "community_id, hash, hash"},
+		"used_auth_events": {"community_id, event_id", "community_id, hash"},
+		"credentials": {
+			"community_id, id, secret_hash, issuer, name, scopes, channel_ids",
+			"community_id, age, hash, hash, '', '{}', '{}'",
+		},
+		"device_logins": {
+			"community_id, user_code, device_hash, name, network, recipient", "community_id, age, hash, '', '', hash",
+		},
+		"used_operator_auth_events": {"event_id", "hash"},
+	}
+	for table, row := range tables {
+		_, err := h.admin.Exec(t.Context(), `INSERT INTO ingest.`+table+` (expires_at, `+row.columns+`)
+SELECT now() - age::interval, `+row.values+`
+FROM ingest.channels, unnest(ARRAY['1 day', '-9 days']) AS age, sha256(age::bytea) AS hash WHERE h = 'hall'`)
+		require.NoError(t, err, table)
+	}
+	require.NoError(t, jobtest.Settle(t))
+	for table := range tables {
+		rows := `SELECT count(*) FROM ingest.` + table + ` WHERE expires_at `
+		require.Zero(t, h.count(rows+`< now()`), table)
+		require.Equal(t, 1, h.count(rows+`BETWEEN now() + '8 days' AND now() + '10 days'`), table)
+	}
+}

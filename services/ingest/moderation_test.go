@@ -273,3 +273,41 @@ func TestConsumeToken_RejectsReplayDuringNATSOutage(t *testing.T) {
 	_, err = two.tokens.ConsumeToken(t.Context(), req)
 	require.ErrorContains(t, err, "token was already used")
 }
+
+// The gateway refuses a banned key first, so the access matrix cannot see these checks. They decide if the ban
+// commits while the request is on its way.
+func TestPrivilegedRoutes_RefuseABannedOwner(t *testing.T) {
+	h := newHarness(t)
+	r := h.start("one")
+	community := h.createCommunity(r, "one.example", open)
+	require.NoError(t, r.putMember(t.Context(), "one.example", "banned", "owner"))
+	banned := nostrtest.PubKey("banned")
+	_, err := h.admin.Exec(t.Context(),
+		`INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by) VALUES ($1, $2, $2)`, community, banned[:])
+	require.NoError(t, err)
+	checked := 0
+	for _, route := range api.Routes() {
+		path, reads := strings.CutPrefix(route.Pattern, "GET ")
+		privileged := route.Caller == api.Owner || route.Caller == api.Moderator
+		if route.Service != api.Ingest || !privileged || !reads || strings.Contains(path, "{") {
+			continue
+		}
+		checked++
+		t.Run(path, func(t *testing.T) {
+			request := api.Request{Route: route, Path: path}
+			err := r.as(community, "owner").Send(t.Context(), request, new(any))
+			require.NotEqual(t, fault.Restricted, fault.ReasonOf(err), err)
+			err = r.as(community, "banned").Send(t.Context(), request, new(any))
+			require.Equal(t, fault.Restricted, fault.ReasonOf(err), err)
+		})
+	}
+	require.NotZero(t, checked)
+
+	archive := func(owner string) error {
+		_, err := api.ArchiveCommunity.Call(t.Context(), r.operator,
+			api.OwnedRef{CommunityRef: api.CommunityRef{Host: "one.example"}, Owner: nostrtest.PubKey(owner).String()})
+		return err
+	}
+	require.Equal(t, fault.NotFound, fault.ReasonOf(archive("banned")), "an operator cannot act for a banned owner")
+	require.NoError(t, archive("owner"))
+}

@@ -57,6 +57,7 @@ func TestPersonalData(t *testing.T) {
 		"bans no throwaway key":            bansNoThrowawayKey,
 		"postpones a purge under a hold":   postponesPurgeUnderHold,
 		"exports more than a page at once": exportsManyPages,
+		"exports no expired event":         exportsNoExpiredEvent,
 	} {
 		t.Run(name, func(t *testing.T) { run(newCompany(t, c)) })
 	}
@@ -393,4 +394,11 @@ func exportsManyPages(co *company) {
 	exported := co.exportEvents(co.owner.PubKey())
 	require.Len(co, exported, events)
 	require.Len(co, slices.Compact(slices.Sorted(slices.Values(exported))), events)
+}
+
+func exportsNoExpiredEvent(co *company) {
+	mustPost(co.T, co.as(co.owner), &nostr.Event{Kind: nostr.KindText, Content: "fleeting"})
+	require.Len(co, co.exportEvents(co.owner.PubKey()), 1)
+	co.count(`UPDATE ingest.events SET expires_at = created_at - 60 WHERE community_id = @community AND kind = 1`)
+	require.Empty(co, co.exportEvents(co.owner.PubKey()))
 }

@@ -56,7 +56,9 @@ func TestProvider(t *testing.T) {
 	for name, test := range map[string]func(*scimFixture){
 		"an unverified address matches no user": matchesOnlyVerifiedAddresses,
 		"a notice names the token's issuer":     namesSCIMActor,
-		"a notice names who chose the claim":    namesClaimActor,
+		"a notice names who chose the claim":    namesClaimActor(func(p *api.Provider) { p.GroupsClaim = "teams" }),
+		"a notice names who chose the scopes":   namesClaimActor(func(p *api.Provider) { p.Scopes = []string{"teams"} }),
+		"a notice names who chose the client":   namesClaimActor(func(p *api.Provider) { p.ClientID = "earlier" }),
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := &scimFixture{groupFixture: newGroupFixture(t, c)}
@@ -325,12 +327,24 @@ func namesSCIMActor(f *scimFixture) {
 	f.requireNoticeNamesOwner("SCIM")
 }
 
-func namesClaimActor(f *scimFixture) {
-	require.NoError(f, errOf(api.CreateGroup.Call(f.Context(), f.owner, api.GroupRequest{Handle: "hr", Claim: "hr"})))
-	f.link("hr")
-	f.co.configure(func(p *api.Provider) { p.GroupsClaim = "hobby" })
-	f.co.mustJoin("ann", oidctest.Claims{"hobby": "hr"})
-	f.requireNoticeNamesOwner("hobby")
+// namesClaimActor has the owner undo one setting of another owner, who then saves without a change.
+func namesClaimActor(earlier func(*api.Provider)) func(*scimFixture) {
+	return func(f *scimFixture) {
+		require.NoError(f, errOf(api.CreateGroup.Call(f.Context(), f.owner, api.GroupRequest{Handle: "hr", Claim: "hr"})))
+		f.link("hr")
+		f.c.SetRole(f.T, f.host, user(f.T, "admin"), "owner")
+		other := *f.co
+		other.owner = nostrtest.Key(user(f.T, "admin"))
+		useHobby := func(p *api.Provider) { p.GroupsClaim = "hobby" }
+		other.configure(func(p *api.Provider) {
+			useHobby(p)
+			earlier(p)
+		})
+		f.co.configure(useHobby)
+		other.configure(useHobby)
+		f.co.mustJoin("ann", oidctest.Claims{"hobby": "hr"})
+		f.requireNoticeNamesOwner("hobby")
+	}
 }
 
 func npubOf(t *testing.T, key nostr.PubKey) string {

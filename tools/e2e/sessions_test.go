@@ -36,6 +36,7 @@ func TestSessions(t *testing.T) {
 		"signs nothing that outlives it":        signsNoAuthentication,
 		"marks what it signs for an assistant":  signsForAssistant,
 		"signs only messages for a token":       signsOnlyMessagesForToken,
+		"lets a token pass on no hidden file":   sharesNoFileBeyondToken,
 		"hides join requests from a token":      hidesJoinRequestsFromToken,
 		"keeps the key on the relay":            keepsKeyOnRelay,
 		"ends what a thief made on logout":      endsWhatThiefMade,
@@ -105,10 +106,7 @@ func (co *company) read(relay *sdk.Client) error {
 
 func (co *company) tokenOf(s signedIn) *sdk.Client {
 	co.Helper()
-	grant := api.Grant{Scopes: []string{api.ScopeMessagesRead, api.ScopeMessagesWrite}}
-	token, err := api.CreateToken.Call(co.Context(), s, api.TokenRequest{Name: "script", Grant: grant})
-	require.NoError(co, err)
-	return co.with(s.PubKey(), token.Secret)
+	return co.tokenWith(s, api.Grant{Scopes: []string{api.ScopeMessagesRead, api.ScopeMessagesWrite}})
 }
 
 func (co *company) idOf(s signedIn) string {

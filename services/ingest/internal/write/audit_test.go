@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -15,6 +16,7 @@ import (
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
 
@@ -36,16 +38,31 @@ FROM workflow.runs, generate_series(1, 2) n`
 // recorder reads the audit log incrementally.
 type recorder struct {
 	*storetest.Fixture
-	seen int
+	seen       int
+	aclVersion uint64
 }
 
-// next returns the records written since the previous call.
+// accessActions change who can read a community. Other services cache that by the ACL version.
+var accessActions = []audit.Action{
+	audit.CommunityArchived, audit.CommunityUnarchived,
+	audit.CommunityTransferred, audit.CommunityDeleted, audit.IdentityImported, audit.IdentityClaimed,
+	audit.InviteClaimed, audit.MemberAdded, audit.MemberRemoved, audit.MemberRoleChanged, audit.MemberLeft,
+	audit.UserAllowed, audit.UserBanned, audit.UserUnbanned, audit.UserOffboarded,
+}
+
+// next returns the records written since the previous call. It checks that a change of access has
+// raised the ACL version.
 func (r *recorder) next() []*busv1.AuditRecord {
 	r.T.Helper()
 	records := r.AuditRecords()[r.seen:]
 	r.seen += len(records)
+	before := r.aclVersion
+	r.aclVersion = r.ACLVersion(r.Community)
 	for _, record := range records {
 		require.NotContains(r.T, record.String(), secret)
+		if record.GetCommunity() == int64(r.Community) && slices.Contains(accessActions, audit.Action(record.GetAction())) {
+			assert.Greater(r.T, r.aclVersion, before, "%s must raise the ACL version", record.GetAction())
+		}
 	}
 	return records
 }
