@@ -204,8 +204,10 @@ func TestConsumeToken_AcceptsRetryOfSameRequest(t *testing.T) {
 			})
 			return err
 		}
-		require.NoError(t, consume("first"))
-		require.NoError(t, consume("first"))
+		first := strings.Repeat("x", 64)
+		require.ErrorContains(t, consume(first+"x"), "request_id is too long")
+		require.NoError(t, consume(first))
+		require.NoError(t, consume(first))
 		require.Equal(t, codes.PermissionDenied, status.Code(consume("second")))
 		require.Equal(t, codes.PermissionDenied, status.Code(consume("")))
 	}

@@ -3,6 +3,7 @@ package ingest_test
 import (
 	"bytes"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
 )
 
 func hostSettings(host string, s api.Settings) api.HostSettings {
@@ -91,6 +93,16 @@ func TestOperator_RejectsInvalidRequests(t *testing.T) {
 		requireCode(t, errcode.Invalid, err)
 	}
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.communities`))
+
+	crowded := api.CommunityRequest{Host: "a.example"}
+	for i := range communities.MaxHosts {
+		crowded.Aliases = append(crowded.Aliases, "a"+strconv.Itoa(i)+".example")
+	}
+	_, err = api.CreateCommunity.Call(t.Context(), r.operator, crowded)
+	requireCode(t, errcode.LimitReached, err)
+	crowded.Aliases = crowded.Aliases[1:]
+	_, err = api.CreateCommunity.Call(t.Context(), r.operator, crowded)
+	require.NoError(t, err)
 }
 
 func TestOperator_ListsCommunities(t *testing.T) {

@@ -96,6 +96,11 @@ func narrowsSignInDespiteConflict(d *declaredCompany) {
 	require.Equal(d, issuer, stored().Issuer)
 	require.True(d, stored().Required)
 	require.Equal(d, []string{"staff"}, stored().MemberGroups)
+	for _, groups := range [][]string{nil, {"everyone"}} {
+		d.spec.SignIn.MemberGroups = groups
+		require.ErrorContains(d, errOf(d.tryApply()), "cannot change to this issuer")
+		require.Equal(d, []string{"staff"}, stored().MemberGroups, "an empty list would admit everyone")
+	}
 
 	d.spec.SignIn.Issuer = issuer
 	d.spec.SignIn.MemberGroups = []string{"engineers"}

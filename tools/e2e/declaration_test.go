@@ -3,6 +3,7 @@ package e2e_test
 import (
 	"errors"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -273,6 +274,18 @@ func adoptsExistingCommunity(d *declaredCompany) {
 	d.spec.SignIn.Required = true
 	d.apply("updated")
 	require.NoError(d, d.enter(d.key("founder")))
+	issuer := d.spec.SignIn.Issuer
+	d.spec.SignIn.Issuer = "http://127.0.0.1:1"
+	require.ErrorContains(d, errOf(d.tryApply()), "cannot change to this issuer")
+	require.NoError(d, d.enter(d.key("founder")))
+	d.spec.Owner = ""
+	require.ErrorContains(d, errOf(d.tryApply()), "cannot change to this issuer")
+	require.ErrorContains(d, d.enter(d.key("founder")), lapsedMessage, "a conflict must not keep the emergency key")
+
+	d.spec.SignIn.Issuer = issuer
+	d.spec.Owner = d.key("founder").PubKey().String()
+	d.apply("updated")
+	require.NoError(d, d.enter(d.key("founder")))
 	d.spec.Owner = ""
 	d.apply("updated")
 	require.ErrorContains(d, d.enter(d.key("founder")), lapsedMessage)
@@ -328,6 +341,10 @@ func leavesLifecycleAlone(d *declaredCompany) {
 	d.count(`INSERT INTO commitlog.departures (community_id, target_id, state) VALUES (@community, 1, 'moved')`)
 	d.spec.Name = new("Elsewhere")
 	d.apply("moved")
+	for _, id := range []string{"", "a\x00", strings.Repeat("x", 129)} {
+		request := api.DeletionRequest{CommunityRef: ref, Owner: d.key("ada").PubKey().String(), RequestID: id}
+		require.ErrorContains(d, errOf(api.DeleteCommunity.Call(d.Context(), operator, request)), "request_id")
+	}
 	require.NoError(d, errOf(api.DeleteCommunity.Call(d.Context(), operator,
 		api.DeletionRequest{CommunityRef: ref, Owner: d.key("ada").PubKey().String(), RequestID: d.host})))
 	d.apply("deleted")
@@ -343,6 +360,10 @@ func rejectsInvalidDeclaration(d *declaredCompany) {
 		"is declared twice":  func(c *api.DeclaredCommunity) { c.Aliases = []string{d.host} },
 		"is not a hostname":  func(c *api.DeclaredCommunity) { c.Host = "https://team.example" },
 		"only a closed":      func(c *api.DeclaredCommunity) { c.Access = new(api.AccessOpen) },
+		"can have at most":   func(c *api.DeclaredCommunity) { c.Aliases = make([]string, 100) },
+		"malformed host":     func(c *api.DeclaredCommunity) { c.Host = "a_b.example" },
+		"name must be text":  func(c *api.DeclaredCommunity) { c.Name = new("a\x00") },
+		"not in exempt_key":  func(c *api.DeclaredCommunity) { c.SignIn.ExemptKey = d.key("ada").PubKey() },
 	} {
 		bad := api.DeclaredCommunity{Host: "bad." + d.host, SignIn: new(*d.spec.SignIn)}
 		bad.SignIn.Required = true
@@ -350,6 +371,13 @@ func rejectsInvalidDeclaration(d *declaredCompany) {
 		in := api.Declaration{Source: declarationSource, Communities: []api.DeclaredCommunity{d.spec, bad}}
 		require.ErrorContains(d, errOf(api.ApplyDeclaration.Call(d.Context(), d.c.Operator(d), in)), want)
 	}
+	for _, source := range []string{"", "two\nlines", strings.Repeat("x", api.MaxNameBytes+1)} {
+		in := api.Declaration{Source: source, Communities: []api.DeclaredCommunity{d.spec}}
+		require.ErrorContains(d, errOf(api.ApplyDeclaration.Call(d.Context(), d.c.Operator(d), in)), "source must be")
+	}
+	in := api.Declaration{Source: declarationSource}
+	in.Communities = make([]api.DeclaredCommunity, api.MaxDeclaredCommunities+1)
+	require.ErrorContains(d, errOf(api.ApplyDeclaration.Call(d.Context(), d.c.Operator(d), in)), "can have at most")
 	d.apply("created")
 }
 

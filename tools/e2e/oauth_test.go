@@ -201,6 +201,10 @@ func testOAuthTheft(t *testing.T, o *office) {
 		refused(redeem(name, "other"))
 	}
 	refused(refresh(code))
+	_, refusal := redeem("resource", "https://other.example/mcp")
+	require.Equal(t, "invalid_target", refusal)
+	_, refusal = redeem("grant_type", "password")
+	require.Equal(t, "unsupported_grant_type", refusal)
 	first, _ := redeem()
 	require.True(t, o.works(t, first.AccessToken))
 	require.False(t, o.works(t, first.RefreshToken))

@@ -89,6 +89,15 @@ func keepsTestFromPhishing(co *company) {
 	_, err := co.finishTest(co.startTest(), page)
 	require.ErrorContains(co, err, "confirmation code", "it belongs to another test")
 
+	co.c.SetRole(co, co.host, user(co.T, "second"), "owner")
+	finish := api.SignInTestFinish{State: test.State, Confirmation: confirmationCode.FindString(page)}
+	_, err = api.FinishSignInTest.Call(co.Context(), co.as(co.key("second")), finish)
+	require.ErrorContains(co, err, "start it again", "it belongs to another owner")
+	_, err = co.finishTest(api.SignInTest{State: "test.forged"}, page)
+	require.ErrorContains(co, err, "start it again")
+	callback.RawQuery += "&padding=" + strings.Repeat("x", 16<<10-len(callback.RawQuery))
+	require.Contains(co, co.visit(callback), "answer is too long")
+
 	// A test's state cannot finish a sign-in.
 	_, err = co.finish(co.owner, api.SignInFinish{Code: callback.Query().Get("code"), State: test.State})
 	require.Error(co, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/recovery"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
@@ -62,6 +63,20 @@ func rebindsReplacedKeys(co *company) {
 	require.ErrorContains(co, co.enter(own), lapsedMessage, "an admin's key gains nothing without the account")
 	co.mustLink(own, "ada")
 	require.NoError(co, post(own))
+
+	// The relay cannot ask the provider about the earlier sign-in, because that token is unreadable.
+	co.count(`UPDATE ingest.people SET refresh_token = 'damaged', renew_at = now() + interval '2 minutes'
+		WHERE community_id = @community`)
+	require.Equal(co, fault.InternalFault, fault.ReasonOf(errOf(co.link(own, "ada"))))
+
+	spare := co.key("spare")
+	co.count(`UPDATE ingest.identity_providers SET exempt_key = '\x` + spare.PubKey().String() + `'
+		WHERE community_id = @community`)
+	code, err := recovery.New(spare, co.host, time.Now())
+	require.NoError(co, err)
+	transfer := sdk.Transfer{PubKey: own.PubKey(), Successor: spare.PubKey(), RecoveryCode: code}
+	_, err = co.as(co.owner).Publish(co.Context(), transfer.Event())
+	require.ErrorContains(co, err, "the emergency key cannot belong to an account")
 }
 
 func claimsImportedAuthors(co *company) {

@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"encoding/json"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/importer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -131,6 +133,16 @@ func TestTransfer_MovesAccessToTheNewKey(t *testing.T) {
 	members := f.MemberList(f.Community)
 	require.NotContains(t, members, hexKey("bob"))
 	require.Equal(t, "member", members[hexKey("new")])
+	overlays := relaykey.NewOverlays(f.Events, nostrtest.Key("relay"), keyIsCurrent, now)
+	readers := &ingestv1.SignMemberListRequest{
+		Community: int64(f.Community), Pubkeys: slices.Repeat([][]byte{storetest.Key("bob")}, 16),
+	}
+	list, err := overlays.SignMemberList(t.Context(), readers)
+	require.NoError(t, err)
+	require.Empty(t, list.GetEvent())
+	readers.Pubkeys = append(readers.Pubkeys, storetest.Key("new"))
+	_, err = overlays.SignMemberList(t.Context(), readers)
+	require.ErrorContains(t, err, "too many keys")
 
 	// A change that signs the member list at once must not cancel the announcement.
 	f.must("new", nostr.KindPutUser, secret, storetest.P("carol"))
@@ -184,6 +196,12 @@ func TestTransfer_MovesAccessToTheNewKey(t *testing.T) {
 	f.must("admin", nostr.KindUnban, storetest.P("bob"))
 	require.Zero(t, f.post("newest", "secret"))
 	require.Len(t, f.stored(nostr.KindSystemMessage, "secret", "transfer"), 3)
+
+	// An attestation ends the agent's suspension, but not its ban.
+	f.must("admin", nostr.KindBan, storetest.P("bot"))
+	require.ErrorIs(t, f.Attest(f.Community, "bot", "newest", time.Time{}), membership.ErrBanned)
+	f.must("admin", nostr.KindUnban, storetest.P("bot"))
+	require.NoError(t, f.Attest(f.Community, "bot", "newest", time.Time{}))
 }
 
 func TestTransfer_ClaimsImportedAuthors(t *testing.T) {
@@ -268,4 +286,14 @@ func TestTransfer_ClaimsImportedAuthors(t *testing.T) {
 	require.Zero(t, resp.GetAdded()+resp.GetClaimed())
 	importChannel("chat", "dm", "old bob", "old carol")
 	require.Len(t, f.stored(nostr.KindIdentityArchived, "", "transfer"), 4)
+
+	later := map[string]string{"older carol": "carol@example.com"}
+	f.must("admin", nostr.KindBan, storetest.P("carol"))
+	resp, err = register(later)
+	require.NoError(t, err)
+	require.Zero(t, resp.GetClaimed(), "she was banned after she verified the address")
+	f.must("admin", nostr.KindUnban, storetest.P("carol"))
+	resp, err = register(later)
+	require.NoError(t, err)
+	require.EqualValues(t, 1, resp.GetClaimed())
 }

@@ -70,7 +70,7 @@ func TestFingerprint_MatchesThePreviousRelease(t *testing.T) {
 		agent.Fingerprints[0]))
 }
 
-func TestUseRemote_EndsTheTurnIfItsChannelWidens(t *testing.T) {
+func TestUseRemote_EndsIfTheChannelWidensOrTheBudgetIsSpent(t *testing.T) {
 	t.Parallel()
 	f := newAgentsFixture(t)
 	f.channel("alice", "shop", "private")
@@ -85,6 +85,14 @@ func TestUseRemote_EndsTheTurnIfItsChannelWidens(t *testing.T) {
 	f.requireSaid(agent, "shop", "access to a channel changed")
 	require.Equal(t, fault.Restricted, fault.ReasonOf(other.useRemote(nil)))
 	require.False(t, other.renew().Stop, "a turn that has no remote continues")
+
+	// Another turn spends the asker's share before this one's next renewal.
+	f.channel("alice", "lab", "private", "bob")
+	shared := f.create("alice", api.AgentSettings{Name: "Shared", Anyone: true, DailyTokens: 1000}, "lab")
+	idle := f.ask("bob", shared, "lab")
+	require.NoError(t, idle.useRemote(nil))
+	f.ask("bob", shared, "lab").spend(5000)
+	require.ErrorContains(t, idle.useRemote(nil), "may no longer use")
 }
 
 func TestUseRemote_AuditsAPushWithItsAsker(t *testing.T) {

@@ -11,11 +11,13 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -205,4 +207,40 @@ WHERE community_id = $1`)
 	check.Ids = append(check.Ids, "")
 	_, err = f.Credentials.CheckSessions(ctx, check)
 	require.ErrorContains(t, err, "too many sessions")
+
+	t.Run("an assistant's message", func(t *testing.T) { testSignEvent(t, f) })
+}
+
+// testSignEvent posts for the owner, whose key is not in escrow.
+func testSignEvent(t *testing.T, f *company) {
+	t.Helper()
+	f.MustSend("owner", nostr.KindCreateChannel, "lobby", nostrtest.Tag("name", "lobby"))
+	token, err := f.Credentials.CreateToken(t.Context(), f.Caller("owner"),
+		api.TokenRequest{Name: "ci", Grant: api.Grant{Scopes: []string{api.ScopeMessagesWrite}}})
+	require.NoError(t, err)
+	s := &escrow.Server{
+		Server: &credential.Server{DB: f.Events, Now: time.Now}, EscrowedKey: f.people.EscrowedKey,
+		Check: func(sub policy.Submission, ev *nostr.Event) (*policy.ValidatedEvent, policy.Verdict) {
+			sub.Principal = []nostr.PubKey{ev.PubKey}
+			sub.Raw = ev.AppendJSON(nil)
+			return policy.Check(sub, ev, policy.Limits{Content: 5, Commands: storetest.Parser()}, time.Now())
+		},
+	}
+	chat := func(text string) *nostr.Event { return f.Chat("owner", "lobby", text).Event }
+	sign := func(secret string, ev *nostr.Event) error {
+		_, err := s.SignEvent(t.Context(),
+			&ingestv1.SignEventRequest{Community: int64(f.Community), Secret: []byte(secret), Event: ev.AppendJSON(nil)})
+		return err
+	}
+	hello := chat("hello")
+	require.ErrorContains(t, sign(token.Secret, hello), policy.NoKey.Message)
+	s.RelayKey = nostrtest.Key("relay")
+	s.Limits = wire.Limits{Tags: len(hello.Tags)}
+	require.ErrorContains(t, sign(token.Secret, hello), "tags", "the relay adds some")
+	s.Limits = wire.DefaultLimits()
+	require.ErrorIs(t, sign(token.Secret+"x", hello), credential.ErrEnded)
+	require.ErrorContains(t, sign(token.Secret, chat("hello!")), "content exceeds")
+	require.NoError(t, sign(token.Secret, hello))
+	hello.Content = "hullo"
+	require.ErrorContains(t, sign(token.Secret, hello), nostr.ErrBadID.Error())
 }

@@ -39,6 +39,9 @@ func TestAuthorize_Verdicts(t *testing.T) {
 		return s
 	}
 	chat := nostrtest.Kind(9)
+	wrap := []nostrtest.Option{nostrtest.Kind(nostr.KindGiftWrap)}
+	vanish := []nostrtest.Option{nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS")}
+	anonymous := func(ve *policy.ValidatedEvent, _ *policy.State) { ve.Principal = nil }
 	for _, c := range []struct {
 		name   string
 		by     policy.Submission
@@ -64,6 +67,8 @@ func TestAuthorize_Verdicts(t *testing.T) {
 				s.Members = map[policy.MemberKey]bool{{Community: closed, PubKey: nostrtest.PubKey("bob")}: true}
 			},
 		},
+		{name: "anonymous gift wrap", by: in(open), opts: wrap, change: anonymous},
+		{name: "anonymous gift wrap if closed", by: in(closed), opts: wrap, change: anonymous, want: policy.NotMember},
 		{name: "open channel", by: in(open), opts: []nostrtest.Option{chat, nostrtest.Channel("open")}},
 		{
 			name: "unknown channel", by: in(open), opts: []nostrtest.Option{chat, nostrtest.Channel("unknown")},
@@ -139,6 +144,13 @@ func TestAuthorize_Verdicts(t *testing.T) {
 		},
 		{
 			name: "removed by a moderator", by: in(open), want: policy.BannedEvent,
+			change: func(ve *policy.ValidatedEvent, s *policy.State) {
+				s.BannedEvents = map[policy.EventKey]bool{ve.Key(): true}
+			},
+		},
+		{name: "vanish request", by: in(open), opts: vanish},
+		{
+			name: "banned vanish request", by: in(open), opts: vanish, want: policy.BannedEvent,
 			change: func(ve *policy.ValidatedEvent, s *policy.State) {
 				s.BannedEvents = map[policy.EventKey]bool{ve.Key(): true}
 			},

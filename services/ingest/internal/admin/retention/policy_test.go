@@ -17,3 +17,13 @@ func TestPolicy_AllowsForBackdatedGiftWraps(t *testing.T) {
 	require.False(t, p.expires(&event{kind: nostr.KindGiftWrap, createdAt: 7 * retention.Day}))
 	require.True(t, p.expires(&event{kind: nostr.KindGiftWrap, createdAt: 7*retention.Day - 1}))
 }
+
+func TestPolicy_RefusesAPeriodOutOfRange(t *testing.T) {
+	p := &policy{}
+	require.NoError(t, p.set("", retention.Default))
+	require.NoError(t, p.set("", retention.MaxDays))
+	require.ErrorContains(t, p.set("", retention.Default-1), "the period must be")
+	require.ErrorContains(t, p.set("", retention.MaxDays+1), "the period must be")
+	require.ErrorContains(t, p.set("unknown", 1), "no channel has this ID")
+	require.EqualValues(t, retention.MaxDays, p.days)
+}
