@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   podSelector:
     matchLabels:
@@ -73,7 +73,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   podSelector:
     matchLabels:
@@ -158,7 +158,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   podSelector:
     matchLabels:
@@ -190,7 +190,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   podSelector:
     matchLabels:
@@ -247,7 +247,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   podSelector:
     matchLabels:
@@ -296,7 +296,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   podSelector:
     matchLabels:
@@ -378,7 +378,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   podSelector:
     matchLabels:
@@ -440,7 +440,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   podSelector:
     matchLabels:
@@ -501,7 +501,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   podSelector:
     matchLabels:
@@ -563,7 +563,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   podSelector:
     matchLabels:
@@ -624,7 +624,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   podSelector:
     matchLabels:
@@ -679,7 +679,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -703,7 +703,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -727,7 +727,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -751,7 +751,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -775,7 +775,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -799,7 +799,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -823,7 +823,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -839,7 +839,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -855,7 +855,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -871,7 +871,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -887,7 +887,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -903,7 +903,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -919,7 +919,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/evaluation.yaml
@@ -936,7 +936,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 stringData:
   postgres-password: "evaluation"
   postgres-url: postgres://apiary:evaluation@apiary-postgres:5432/apiary?sslmode=disable
@@ -980,7 +980,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"localhost\"}]}"
 ---
@@ -997,7 +997,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   nats.conf: |
     server_name: $POD_NAME
@@ -1030,7 +1030,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1053,7 +1053,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1076,7 +1076,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_AUDIT_TARGETS: "dns:///apiary-audit-peers:7404"
@@ -1104,7 +1104,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1127,7 +1127,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DATA: "/data"
@@ -1151,7 +1151,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1173,7 +1173,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -1196,7 +1196,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
   annotations:
     helm.sh/resource-policy: keep
 spec:
@@ -1217,7 +1217,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   type: ClusterIP
   selector:
@@ -1240,7 +1240,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   selector:
@@ -1263,7 +1263,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   # NATS servers must discover each other to become ready.
@@ -1290,7 +1290,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1316,7 +1316,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1342,7 +1342,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1368,7 +1368,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1395,7 +1395,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   selector:
     apiary/revision: 7df61c68aadf3161
@@ -1419,7 +1419,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1445,7 +1445,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1471,7 +1471,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1496,7 +1496,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1611,7 +1611,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1724,7 +1724,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1837,7 +1837,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1957,7 +1957,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -2078,7 +2078,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2193,7 +2193,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2308,7 +2308,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   serviceName: apiary-postgres
   replicas: 1
@@ -2390,7 +2390,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   serviceName: apiary-nats
   replicas: 3
@@ -2477,7 +2477,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   activeDeadlineSeconds: 21600
   backoffLimit: 10
@@ -2553,7 +2553,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
@@ -2608,7 +2608,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
@@ -2663,7 +2663,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -44,7 +44,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -60,7 +60,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -76,7 +76,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -92,7 +92,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -108,7 +108,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/communities.yaml
@@ -125,7 +125,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"open.example\"}]}"
 ---
@@ -142,7 +142,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -165,7 +165,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -188,7 +188,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_AUDIT_TARGETS: "dns:///apiary-audit-peers:7404"
@@ -216,7 +216,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -239,7 +239,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DATA: "/data"
@@ -263,7 +263,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -285,7 +285,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -308,7 +308,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
   annotations:
     helm.sh/resource-policy: keep
 spec:
@@ -329,7 +329,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   type: ClusterIP
   selector:
@@ -353,7 +353,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -379,7 +379,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -405,7 +405,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -431,7 +431,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -458,7 +458,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   selector:
     apiary/revision: 9ec4da374a82da94
@@ -482,7 +482,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -508,7 +508,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -534,7 +534,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -559,7 +559,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -674,7 +674,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -787,7 +787,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -898,7 +898,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1014,7 +1014,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1135,7 +1135,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1250,7 +1250,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1365,7 +1365,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   activeDeadlineSeconds: 21600
   backoffLimit: 10
@@ -1438,7 +1438,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   activeDeadlineSeconds: 21600
   backoffLimit: 10
@@ -1496,7 +1496,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
 spec:
   parentRefs:
     - name: public
@@ -1522,7 +1522,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     release: prometheus
 spec:
   jobLabel: app.kubernetes.io/component
@@ -1553,7 +1553,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation

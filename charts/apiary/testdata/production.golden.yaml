@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     pod-security.kubernetes.io/enforce: restricted
     team: chat
   name: apiary-agent-scout-45aeff
@@ -33,7 +33,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -54,7 +54,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -90,7 +90,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -149,7 +149,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -204,7 +204,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -297,7 +297,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -363,7 +363,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -426,7 +426,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -490,7 +490,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -553,7 +553,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -613,7 +613,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -635,7 +635,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -662,7 +662,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -689,7 +689,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -716,7 +716,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -743,7 +743,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -770,7 +770,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -797,7 +797,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -824,7 +824,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -842,7 +842,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -861,7 +861,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -880,7 +880,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -899,7 +899,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -918,7 +918,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -937,7 +937,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -956,7 +956,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -976,7 +976,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -996,7 +996,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1023,7 +1023,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1050,7 +1050,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1084,7 +1084,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1111,7 +1111,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1142,7 +1142,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1168,7 +1168,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1195,7 +1195,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     helm.sh/resource-policy: keep
@@ -1218,7 +1218,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -1239,7 +1239,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -1260,7 +1260,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1287,7 +1287,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     lb.example/kind: tcp
@@ -1316,7 +1316,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1345,7 +1345,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1374,7 +1374,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1403,7 +1403,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1433,7 +1433,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1460,7 +1460,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1489,7 +1489,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1518,7 +1518,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1546,7 +1546,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1635,7 +1635,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1787,7 +1787,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -1936,7 +1936,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2076,7 +2076,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2231,7 +2231,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2389,7 +2389,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2552,7 +2552,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2702,7 +2702,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2734,7 +2734,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2766,7 +2766,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2798,7 +2798,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2830,7 +2830,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2862,7 +2862,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2894,7 +2894,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2927,7 +2927,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2951,7 +2951,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2975,7 +2975,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -2999,7 +2999,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -3023,7 +3023,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -3047,7 +3047,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     owner: platform
@@ -3071,7 +3071,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
@@ -3110,7 +3110,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
     tier: jobs
   annotations:
@@ -3192,7 +3192,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback
@@ -3299,7 +3299,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.7.0
+    helm.sh/chart: apiary-0.8.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
