@@ -369,7 +369,9 @@ func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
 	require.NoError(t, err)
 	own := api.Timeline{Channel: created.Channel}
 	for _, req := range []api.HistoryRequest{
-		{Timeline: f.top}, {Timeline: own, Around: root.ID}, {Timeline: own, Around: messages[2].ID},
+		{Timeline: f.top},
+		{Timeline: own, Around: root.ID},
+		{Timeline: own, Around: messages[2].ID},
 		{Timeline: own, Around: replies[7].ID},
 	} {
 		_, err := outsider.Timeline(t.Context(), req)

@@ -76,8 +76,8 @@ SELECT name FROM relations r JOIN pg_attribute ON attrelid = r.oid AND attname =
 	for _, f := range collect(t, conn, pgx.RowToStructByPos[function], `
 SELECT pronamespace::regnamespace::text || '.' || proname, coalesce(pg_get_function_sqlbody(oid), prosrc) FROM pg_proc
 WHERE pronamespace::regnamespace::text !~ '^(pg_|information_schema$)' AND proname !~ '_by_'`) {
-		for _, table := range unbound(f.Source, tables) {
-			found[f.Name] = append(found[f.Name], table)
+		if open := unbound(f.Source, tables); len(open) > 0 {
+			found[f.Name] = append(found[f.Name], open...)
 		}
 	}
 	require.Equal(t, crossings, found, `write "ALIAS.community_id = ...", or give the reason in crossings`)

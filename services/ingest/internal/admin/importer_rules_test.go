@@ -1,7 +1,7 @@
 package admin_test
 
 import (
-	"fmt"
+	"encoding/hex"
 	"slices"
 	"strings"
 	"testing"
@@ -79,6 +79,7 @@ func (f importFixture) rows(table, condition string) int {
 }
 
 func importChannelDeletion(t *testing.T, f importFixture) {
+	t.Helper()
 	f.MustSend("ben", nostr.KindGitRepository, "", nostrtest.Tag("d", "site"), nostrtest.Tag("buzz-channel", "hall"))
 	f.MustSend("owner", nostr.KindCreateChannel, "ours")
 	f.mustApply(removal(f.channelRecord("hall", "")), removal(f.channelRecord("unknown", "")))
@@ -93,6 +94,7 @@ func importChannelDeletion(t *testing.T, f importFixture) {
 }
 
 func importPrivacy(t *testing.T, f importFixture) {
+	t.Helper()
 	open := f.stateRecord("lobby", nostrtest.Tag("public"))
 	f.mustApply(open, seatRecord("lobby", "ann", "owner"), seatRecord("lobby", "ben", "member"), banRecord("ben"))
 	f.mustApply(f.channelRecord("lobby", "Lobby"), removal(banRecord("ben")))
@@ -126,6 +128,7 @@ func importConversations(_ *testing.T, f importFixture) {
 }
 
 func importRepositories(t *testing.T, f importFixture) {
+	t.Helper()
 	const repository = importerv1.RecordType_RECORD_TYPE_REPOSITORY
 	announce := func(author, name string) *nostr.Event {
 		return f.event(author, nostr.KindGitRepository, nostrtest.Tag("d", name), nostrtest.Tag("buzz-channel", "hall"))
@@ -152,6 +155,7 @@ func importRepositories(t *testing.T, f importFixture) {
 }
 
 func importWorkflows(t *testing.T, f importFixture) {
+	t.Helper()
 	id := uuid.NewString()
 	record := func(author string) *importerv1.Record {
 		ev := f.event(author, nostr.KindWorkflow, nostrtest.Channel("hall"), nostrtest.Tag("d", id),
@@ -182,6 +186,7 @@ func importAgents(_ *testing.T, f importFixture) {
 }
 
 func importSanctions(t *testing.T, f importFixture) {
+	t.Helper()
 	timeout := newRecord(importerv1.RecordType_RECORD_TYPE_TIMEOUT, hexKey("ben"))
 	timeout.ExpiresAt = time.Now().Add(time.Hour).Unix()
 	f.mustApply(timeout)
@@ -195,10 +200,11 @@ func importSanctions(t *testing.T, f importFixture) {
 }
 
 func importInvites(t *testing.T, f importFixture) {
+	t.Helper()
 	join := func(name string) policy.Verdict {
 		return f.Send(name, nostr.KindRelayJoinRequest, "", nostrtest.Tag("claim", "v2.code"))
 	}
-	invite := newRecord(importerv1.RecordType_RECORD_TYPE_INVITE, fmt.Sprintf("%x", policy.HashInviteCode("v2.code")))
+	invite := newRecord(importerv1.RecordType_RECORD_TYPE_INVITE, hex.EncodeToString(policy.HashInviteCode("v2.code")))
 	invite.User = storetest.Key("ann")
 	invite.ExpiresAt = time.Now().Add(time.Hour).Unix()
 	invite.MaxUses = 2
@@ -217,6 +223,7 @@ func importInvites(t *testing.T, f importFixture) {
 }
 
 func importArchive(t *testing.T, f importFixture) {
+	t.Helper()
 	archived := func(name string) *importerv1.Record {
 		return newRecord(importerv1.RecordType_RECORD_TYPE_ARCHIVED_IDENTITY, hexKey(name))
 	}
@@ -236,6 +243,7 @@ SELECT $1, sha256(int4send(n)) FROM generate_series(2, $2) AS n`, keytransfer.Ma
 }
 
 func importRemovals(t *testing.T, f importFixture) {
+	t.Helper()
 	f.MustSend("ben", nostr.KindCreateChannel, "ours")
 	local := f.MustSend("ben", nostr.KindChat, "ours")
 	remove := func(author string, k nostr.Kind, h string, target *nostr.Event) *nostr.Event {
@@ -253,6 +261,7 @@ func importRemovals(t *testing.T, f importFixture) {
 }
 
 func importUntrustedHistory(t *testing.T, f importFixture) {
+	t.Helper()
 	type request = ingestv1.ImportEventsRequest
 	f.mustApply(banRecord("eve"))
 	hall := nostrtest.Channel("hall")
@@ -285,6 +294,7 @@ func importUntrustedHistory(t *testing.T, f importFixture) {
 }
 
 func importLimits(t *testing.T, f importFixture) {
+	t.Helper()
 	ctx := t.Context()
 	ids := slices.Repeat([][]byte{storetest.Key("missing")}, 10_001)
 	_, err := f.history.FindEvents(ctx, &ingestv1.FindEventsRequest{Community: int64(f.Community), Ids: ids[1:]})
