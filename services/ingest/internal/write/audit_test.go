@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -61,7 +60,7 @@ func (r *recorder) next() []*busv1.AuditRecord {
 	for _, record := range records {
 		require.NotContains(r.T, record.String(), secret)
 		if record.GetCommunity() == int64(r.Community) && slices.Contains(accessActions, audit.Action(record.GetAction())) {
-			assert.Greater(r.T, r.aclVersion, before, "%s must raise the ACL version", record.GetAction())
+			require.Greater(r.T, r.aclVersion, before, "%s must raise the ACL version", record.GetAction())
 		}
 	}
 	return records
