@@ -180,7 +180,7 @@ small/overload := ARGS='--users 400 --flood 15s'
 small/move     := ARGS='--events 5000'
 small/tenants  := ARGS='--duration 3s'
 small/hostile  := ARGS='--mb 20'
-small/import   := ARGS='--events 50000 --messages 25000'
+small/import   := ARGS='--events 50000 --messages 30000'
 small/workflow := ARGS='--runs 100'
 small/notify   := ARGS='--mentions 200'
 small/huddle   := SECONDS=20
