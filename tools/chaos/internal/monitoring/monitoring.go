@@ -3,6 +3,7 @@
 package monitoring
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -32,6 +33,7 @@ import (
 const (
 	chartDir     = "charts/apiary/monitoring"
 	awaitTimeout = 3 * time.Minute
+	maxChannels  = 6
 )
 
 // fault is an outage and its expected symptoms.
@@ -98,6 +100,7 @@ func detectFaults(ctx context.Context, cfg local.Config, queries []string, out i
 		"APIARY_AUDIT_VERIFY_INTERVAL=20s",
 		// Unlimited quotas have no metrics.
 		"APIARY_INGEST_COMMUNITY_QUOTA=100GiB",
+		fmt.Sprint("APIARY_INGEST_CHANNELS_PER_COMMUNITY=", maxChannels),
 		"APIARY_GATEWAY_COMMUNITY_CONNECTIONS=10000", "APIARY_GATEWAY_COMMUNITY_EVENT_RATE=10000",
 	}
 	if t.Cluster, err = local.Start(ctx, cfg); err != nil {
@@ -108,6 +111,9 @@ func detectFaults(ctx context.Context, cfg local.Config, queries []string, out i
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, t.prometheus.Stop(ctx)) }()
+	if err := t.fillLimitsHalfway(ctx); err != nil {
+		return 0, fmt.Errorf("fill two limits halfway: %w", err)
+	}
 	defer t.startLoad(ctx).Abort()
 
 	// A rule with a misspelled metric or bucket would never fire.
@@ -123,6 +129,30 @@ func detectFaults(ctx context.Context, cfg local.Config, queries []string, out i
 		}
 	}
 	return len(faults), nil
+}
+
+// fillLimitsHalfway uses half of one limit of ingest, and half of one of media, because emptier limits have no
+// gauge. Their community gets no load, so it never reaches the alert's threshold.
+func (t *test) fillLimitsHalfway(ctx context.Context) error {
+	const host = "half.localhost"
+	if err := t.CreateCommunity(ctx, host); err != nil {
+		return err
+	}
+	if text, err := t.Community(ctx, "quota", host, "media-size=2MiB").CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, text)
+	}
+	user := sim.NewUser(client.Config{URL: "ws://" + host, Addr: t.Plan.Gateways[0].Address, Key: sim.NewKey()})
+	defer user.Close()
+	if err := wait.For(ctx, time.Second, awaitTimeout, func() error { return user.Connect(ctx) }); err != nil {
+		return err
+	}
+	for i := range maxChannels / 2 {
+		if err := user.CreateChannel(ctx, fmt.Sprint("channel", i)); err != nil {
+			return err
+		}
+	}
+	_, err := user.Upload(ctx, bytes.Repeat([]byte("a"), 1<<20))
+	return err
 }
 
 func (t *test) faults(ctx context.Context) []fault {
