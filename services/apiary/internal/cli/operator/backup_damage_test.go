@@ -178,8 +178,9 @@ VALUES (1, 'attic', sha256(''), sha256(''), 'private', now(), now() - interval '
 		s.exec(`UPDATE ingest.communities SET hold_changed_at = hold_changed_at - interval '` + days + ` days'`)
 	}
 	awaitErasure := func(condition string) {
-		jobtest.Eventually(t, func() bool { return s.number(`count(*) FROM ingest.channels WHERE `+condition) == 0 },
-			time.Minute, 10*time.Millisecond)
+		require.Eventually(t, func() bool {
+			return jobtest.Settle(t) == nil && s.number(`count(*) FROM ingest.channels WHERE `+condition) == 0
+		}, time.Minute, 10*time.Millisecond)
 	}
 	pass("29")
 	s.startWith(jobtest.Control(t.Context(), t))
