@@ -320,7 +320,7 @@ backup:
     existingSecret: ""
   # -- PersistentVolumeClaim to write the archives to, instead of a bucket.
   existingClaim: ""
-  # -- Continue a restore despite lost files or a broken audit log.
+  # -- Continue a restore despite lost files, forged events or a broken audit log.
   allowDamaged: false
   # -- Number of archives to keep. Damaged ones are counted separately. 0 keeps all.
   keep: 7
