@@ -115,7 +115,10 @@ func testDelegation(t *testing.T, h hosting, name string) {
 	require.Equal(t, first.ID, made.MadeBy)
 	require.ErrorIs(t, h.signIn("bob").keep(made), sdk.ErrNotFound)
 	require.NoError(t, second.keep(made))
-	first.revoke()
+	// The first session has nothing left now, so the jobs that a parallel test runs may have pruned it.
+	if _, err := api.RevokeToken.Call(t.Context(), h.person("alice").api, api.TokenRef{ID: first.ID}); err != nil {
+		require.ErrorIs(t, err, sdk.ErrNotFound)
+	}
 	require.True(t, works(), "kept before the revocation")
 
 	second.revoke()
