@@ -137,6 +137,7 @@ func (s *suite) check() error {
 	require(r.BystanderErrors == 0, "%d requests of bystanders failed", r.BystanderErrors)
 	require(r.DeliveryP99 > 0 && r.OpenP99 > 0, "no bystander received a message or opened a channel")
 	require(r.StarvedOpens > 0 && r.StarvedMessages > 0, "nobody opened a channel or sent a message while starved")
+	require(r.StarvedShed > 0, "no gateway refused typing or presence while starved")
 	require(r.StarvedFailedOpens == 0, "%d channel opens failed while starved", r.StarvedFailedOpens)
 	require(r.StarvedFailedMessages == 0, "%d messages failed while starved", r.StarvedFailedMessages)
 	require(r.StarvedFailedOthers == 0, "%d other requests failed while starved", r.StarvedFailedOthers)

@@ -11,13 +11,13 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/sim/report"
 )
 
-// Starved is the name of the phase in which the cluster has two thirds of the CPU time that it needs.
+// Starved is the name of the phase in which the cluster has four fifths of the CPU time that it needs.
 const Starved = "starved"
 
 const (
-	// starvedShare leaves a margin. Messages and people's own reads take about half of the CPU time, so with
-	// half, the machine's noise would decide the result.
-	starvedShare = 2.0 / 3
+	// starvedShare must cover the work that a gateway never refuses. Messages, reads and the services' own jobs
+	// take about three quarters of the CPU time. With less, the queues grow until some request times out.
+	starvedShare = 0.8
 	starvedTime  = time.Minute
 	// onsetTime is the part of starvedTime in which the cluster may still have to notice.
 	onsetTime = 10 * time.Second
