@@ -37,6 +37,10 @@ FUZZTIME ?= 20s
 # instrumenting it makes signing and verification about 30 times slower.
 export RACE := -race -gcflags=github.com/decred/dcrd/...=-race=false -gcflags=github.com/btcsuite/btcd/...=-race=false \
 	-gcflags=github.com/consensys/gnark-crypto/...=-race=false
+# In Go 1.26, the timers of a synctest bubble share one context of the race detector, which crashes when
+# two threads fire them at once (go.dev/issue/78156). The detector also finds races on one thread. The
+# end-to-end tests have no bubbles, so they keep every core.
+RACE_WITH_SYNCTEST := $(RACE) -cpu 1
 # By default, every process built with -race sleeps for a second before it exits.
 export GORACE ?= atexit_sleep_ms=0
 # Not every shell expands ~ after DATA=.
@@ -121,7 +125,7 @@ ci/go: go gotestsum
 DELIVERY := ./services/gateway/... ./services/fanout/... ./services/ingest/internal/write/commit \
 	./services/ingest/internal/write/verify
 ci/race: go gotestsum
-	@$(call go_test,$(DELIVERY),-short $(RACE) -p 3)
+	@$(call go_test,$(DELIVERY),-short $(RACE_WITH_SYNCTEST) -p 3)
 
 suite/ci: ci
 
@@ -139,7 +143,7 @@ CONCURRENT := $(DELIVERY) ./pkg/nostr/client ./pkg/sdk/... \
 	./services/ingest ./services/ingest/internal/chat/presence ./services/search ./services/workflow/internal/engine
 
 suite/race: go $(PROGRAMS) gotestsum
-	@$(call go_test,$(CONCURRENT),-tags integration $(RACE) -p 3 -shuffle=on)
+	@$(call go_test,$(CONCURRENT),-tags integration $(RACE_WITH_SYNCTEST) -p 3 -shuffle=on)
 	@$(if $(PACKAGES),,$(call go_test,./tools/e2e,$(RACE) -run '^Test(AccessMatrix_)?Split$$'))
 
 # Each module must build outside the workspace. go list -export compiles without linking.
