@@ -190,6 +190,8 @@ func TestMaintenance_DeletesOnlyExpiredRows(t *testing.T) {
 		},
 		"used_operator_auth_events": {"event_id", "hash"},
 	}
+	// At startup, the job "deadlines" would take an expiry in 9 days for a wrong clock's, and shorten it.
+	require.NoError(t, jobtest.Settle(t))
 	for table, row := range tables {
 		_, err := h.admin.Exec(t.Context(), `INSERT INTO ingest.`+table+` (expires_at, `+row.columns+`)
 SELECT now() - age::interval, `+row.values+`

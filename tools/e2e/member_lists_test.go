@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -24,6 +25,8 @@ func TestMemberLists_NameTheirReaderAtAnySize(t *testing.T) {
 	c := e2e.AllInOne(t)
 	url := c.Gateway(0)
 	c.CreateCommunity(t, host, "owner")
+	// At startup, the job "deadlines" would undo the postponement of the list "pending".
+	require.NoError(t, jobtest.Settle(t))
 	exec := func(sql string, args ...any) {
 		_, err := c.DB().Exec(t.Context(), sql, args...)
 		require.NoError(t, err)
