@@ -112,14 +112,15 @@ func TestClock_400DaysAheadDestroysNothing(t *testing.T) {
 
 	setClock("+400d")
 	require.NoError(t, jobtest.Settle(t))
+	// Settle only starts the renewal. If Kill interrupted it, the next one would be five minutes later.
+	co.await(func() bool { // a renewal has written its times by the wrong clock
+		return co.count(`SELECT FROM ingest.leases WHERE community_id = @community AND until > now()`) == 1
+	})
 	for _, name := range []string{"ingest-1", "media-1", "audit-1", "workflow-1"} { // as if it were wrong at boot
 		c.Kill(t, name)
 		c.Restart(t, name)
 	}
 	require.NoError(t, jobtest.Settle(t))
-	co.await(func() bool { // a renewal has written its times by the wrong clock
-		return co.count(`SELECT FROM ingest.leases WHERE community_id = @community AND until > now()`) == 1
-	})
 	require.Contains(t, co.diagnose(), "400 days ahead of the confirmed time, so deletion by age is held back")
 
 	setClock("+0")
