@@ -15,6 +15,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
+// IdleConnTimeout is how long a client keeps an unused HTTP connection. It is half the time that the
+// gateway waits for a connection's first request. net/http also pools connections that have had no request,
+// and a POST or PUT fails if it is sent on one that the gateway is closing.
+const IdleConnTimeout = 5 * time.Second
+
 const (
 	// maxFrameBytes is the maximum size of one frame from the relay.
 	maxFrameBytes = 16 << 20
@@ -63,7 +68,7 @@ func (c Config) transport() *http.Transport {
 		dial = new(net.Dialer).DialContext
 	}
 	t := &http.Transport{
-		IdleConnTimeout:       30 * time.Second,
+		IdleConnTimeout:       IdleConnTimeout,
 		ExpectContinueTimeout: time.Second,
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return dial(ctx, network, DialAddr(cmp.Or(c.Addr, addr)))

@@ -46,7 +46,8 @@ func newRelay(addr string, check func(error)) *relay {
 	}
 	return &relay{
 		host: "localhost" + addr[strings.LastIndexByte(addr, ':'):], addr: addr, check: check, keyOf: keyOf,
-		transport: &http.Transport{MaxIdleConnsPerHost: 64, DialContext: dial}, browsers: map[int][]*client{},
+		transport: &http.Transport{MaxIdleConnsPerHost: 64, IdleConnTimeout: nostrclient.IdleConnTimeout, DialContext: dial},
+		browsers:  map[int][]*client{},
 	}
 }
 
