@@ -92,7 +92,10 @@ func (s *S3) Put(ctx context.Context, key string, r io.Reader, size int64) error
 	} else {
 		r = io.LimitReader(r, size)
 	}
-	_, err := s.client.PutObject(ctx, s.bucket, key, r, size, minio.PutObjectOptions{DisableMultipart: true})
+	// Without TLS, the signature of an empty payload would be sent as a body of unknown length. A server can
+	// answer and close the connection before that body ends, which fails the request.
+	options := minio.PutObjectOptions{DisableMultipart: true, DisableContentSha256: size == 0}
+	_, err := s.client.PutObject(ctx, s.bucket, key, r, size, options)
 	return s.wrap("write", key, err)
 }
 
