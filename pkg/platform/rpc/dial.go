@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc"
 	"google.golang.org/grpc"
@@ -33,7 +34,8 @@ var ErrTarget = errors.New("malformed target")
 // addresses), unix:///path or mem:///name. It connects lazily and reconnects automatically. The
 // caller must close it. Use Peers to address individual replicas.
 func Dial(target string, deps Deps) (*grpc.ClientConn, error) {
-	return dial(target, deps.withDefaults(), &link{deps: deps}, grpc.WithKeepaliveParams(keepalive.ClientParameters{
+	l := &link{deps: deps, timeout: connectTimeout}
+	return dial(target, deps.withDefaults(), l, grpc.WithKeepaliveParams(keepalive.ClientParameters{
 		Time: keepaliveInterval, Timeout: keepaliveTimeout, PermitWithoutStream: true,
 	}))
 }
@@ -120,8 +122,9 @@ func withDeadline(
 // link is a dialer that tracks its latest connection so that it can be closed. grpc-go has no API
 // for dropping a transport that is established but unresponsive.
 type link struct {
-	deps  Deps
-	reads atomic.Uint64 // counts the reads that returned bytes
+	deps    Deps
+	timeout time.Duration // for opening the socket, without the TLS handshake
+	reads   atomic.Uint64 // counts the reads that returned bytes
 
 	mu   sync.Mutex
 	conn net.Conn // guarded by mu
@@ -149,7 +152,7 @@ func (l *link) open(ctx context.Context, addr string) (net.Conn, error) {
 		}
 		return l.deps.Memory.Dial(ctx, name)
 	}
-	d := net.Dialer{Timeout: connectTimeout}
+	d := net.Dialer{Timeout: l.timeout}
 	if path, ok := strings.CutPrefix(addr, schemeUnix); ok {
 		return d.DialContext(ctx, "unix", path)
 	}

@@ -177,7 +177,8 @@ func newHTTPTransport(deps Deps) *http.Transport {
 			}
 			ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 			defer cancel()
-			return (&link{deps: deps}).dial(ctx, string(name))
+			// gRPC dials again after connectTimeout, but a request would fail. One lost SYN takes that long (RFC 6298 §2.1).
+			return (&link{deps: deps, timeout: handshakeTimeout}).dial(ctx, string(name))
 		},
 		DisableCompression:    true,
 		MaxIdleConnsPerHost:   maxIdleHTTPConns,

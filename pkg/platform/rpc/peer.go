@@ -62,7 +62,7 @@ type peer struct {
 }
 
 func newPeer(ctx context.Context, name string, owner *Peers) (*peer, error) {
-	l := &link{deps: owner.deps}
+	l := &link{deps: owner.deps, timeout: connectTimeout}
 	ws := &waiters{total: &owner.calls, active: map[*waiter]struct{}{}}
 	conn, err := dial(name, owner.deps, l,
 		grpc.WithChainUnaryInterceptor(ws.interceptUnary), grpc.WithChainStreamInterceptor(ws.interceptStream))
