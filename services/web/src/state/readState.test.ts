@@ -305,3 +305,19 @@ test("@channel mentions members only, and a workflow does not mention its owner"
   assert.equal(receive(["p", me], ["h", "a"], ["buzz:workflow", "true"]), false);
   assert.equal(receive(["p", me], ["h", "a"], ["buzz:workflow", "true"], ["p", me]), true);
 });
+
+test("a newly unread scope comes first, and an answer moves no scope", async () => {
+  const { devices, post, drain } = setUp();
+  const { state } = devices[0];
+  const order = () => [...state.store.getState().scopes.values()].map(({ channel }) => channel);
+  await drain();
+  for (const channel of joined) post({ channel });
+  await drain();
+  const before = order();
+  for (const channels of [["b"], ["a"], undefined]) {
+    state.refresh(channels);
+    await drain();
+    assert.deepEqual(order(), before);
+  }
+  assert.deepEqual(before, ["b", "a"]);
+});

@@ -77,6 +77,13 @@ function add(before: Unread | undefined, { channel, thread, id, mention }: Arriv
   };
 }
 
+/** Puts the new scopes first and leaves the others in order, so that the inbox's cards never swap places. */
+function keepOrder(before: Map<string, Unread>, after: Map<string, Unread>): Map<string, Unread> {
+  const places = new Map([...before.keys()].map((key, place) => [key, place]));
+  const placeOf = (key: string) => places.get(key) ?? -1;
+  return new Map([...after].sort(([a], [b]) => placeOf(a) - placeOf(b)));
+}
+
 /** One device's view of the user's read positions. It sends one request at a time. */
 export class ReadState {
   /**
@@ -302,6 +309,6 @@ export class ReadState {
       if (pending.get(arrival.key) === arrival.id) scopes.delete(arrival.key);
       else if (arrival.counts) scopes.set(arrival.key, add(scopes.get(arrival.key), arrival));
     }
-    this.store.setState({ scopes });
+    this.store.setState({ scopes: keepOrder(this.store.getState().scopes, scopes) });
   }
 }
