@@ -69,7 +69,7 @@ chaos/ha: servers bin/chaos #: Failovers, a restore and a frozen writer (needs p
 chaos/stalls: servers bin/chaos versitygw #: Freeze each dependency and fill the disk (needs root and pgbouncer; ONLY)
 	@unshare --mount bin/chaos stalls --only '$(ONLY)'
 
-chaos/overload: go web servers bin/chaos #: Cut the CPU by a fifth, kill a gateway, and offer four times the capacity (needs root and haproxy; ONLY=starved)
+chaos/overload: go web servers bin/chaos #: Exhaust the CPU with typing, kill a gateway, and offer four times the capacity (needs root and haproxy; ONLY=starved)
 	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium bin/chaos overload --only '$(ONLY)' $(ARGS)
 
 chaos/move: servers bin/chaos #: Move a busy community between two clusters, and kill the move at each stage

@@ -5,7 +5,7 @@
 // It runs behind HAProxy. By default, 1,000 users reconnect to one core. The suite has five phases:
 //
 //  1. Steady. Nothing fails, which shows that the cluster can carry its users.
-//  2. Starved. The cap falls to four fifths of what the steady phase used, and is restored after a minute.
+//  2. Starved. For a minute, everyone keeps typing, and the cap is 1.5 times what the steady phase used.
 //  3. Storm. One of the two gateways is killed, and its users reconnect to the other.
 //  4. Capacity. A few visitors at a time start the desktop app, which finds the best rate of starts.
 //  5. Flood. Visitors arrive at four times that rate, and those who are refused keep trying.

@@ -11,14 +11,17 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/sim/report"
 )
 
-// Starved is the name of the phase in which the cluster has four fifths of the CPU time that it needs.
+// Starved is the name of the phase in which typing takes more CPU time than the cluster has.
 const Starved = "starved"
 
 const (
-	// starvedShare must cover the work that a gateway never refuses. Messages, reads and the services' own jobs
-	// take about three quarters of the CPU time. With less, the queues grow until some request times out.
-	starvedShare = 0.8
-	starvedTime  = time.Minute
+	// starvedHeadroom is the cap, as a multiple of what the steady phase used. It must cover messages and reads,
+	// which a gateway never refuses, although their cost varies from minute to minute.
+	starvedHeadroom = 1.5
+	// addedTyping causes the shortage. It is in indicators per second, from all users together. The cost of each
+	// indicator grows with the number of users who receive it, and so does the cap.
+	addedTyping = 200
+	starvedTime = time.Minute
 	// onsetTime is the part of starvedTime in which the cluster may still have to notice.
 	onsetTime = 10 * time.Second
 	// The cluster is watched for at least minReliefTime afterward, so that every request of the starved time
@@ -52,10 +55,12 @@ type starvation struct {
 
 func (s *suite) starve(ctx context.Context) error {
 	hold := func(d time.Duration) report.Step { return s.fleet.During(func() { lifecycle.Sleep(ctx, d) }) }
-	if err := s.cpu.Set(s.result.SteadyCores * starvedShare); err != nil {
+	if err := s.cpu.Set(s.result.SteadyCores * starvedHeadroom); err != nil {
 		return err
 	}
+	stopTyping := s.fleet.AddTyping(ctx, addedTyping)
 	starved := []report.Step{hold(onsetTime), hold(starvedTime - onsetTime)}
+	stopTyping()
 	printPhase(s.out, Starved, combine(starved))
 	if err := s.cpu.Set(s.result.Cap); err != nil {
 		return err

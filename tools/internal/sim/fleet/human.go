@@ -104,7 +104,7 @@ func (h *human) startActivity(ctx context.Context) {
 		})
 	}
 	h.whileOnline(ctx, "typing", rates.Typing, func(due time.Time, random *rand.Rand) error {
-		return h.publish(ctx, opTyping, due, sdk.Typing(sdk.NewMessage(h.pickChannel(random), "")))
+		return h.sendTyping(ctx, due, random)
 	})
 	h.startReading(ctx)
 	h.poisson(ctx, "message", rates.Messages, func(due time.Time, random *rand.Rand) error {
@@ -129,6 +129,10 @@ func (h *human) startActivity(ctx context.Context) {
 		// The relay rejects a repeated reaction, so each one is different.
 		return h.publish(ctx, "reaction", due, sdk.React(target, due.Format("150405.000000")))
 	})
+}
+
+func (h *human) sendTyping(ctx context.Context, due time.Time, random *rand.Rand) error {
+	return h.publish(ctx, opTyping, due, sdk.Typing(sdk.NewMessage(h.pickChannel(random), "")))
 }
 
 // latestLike returns the last message seen in the wide channels or in the others, whichever has channel. It

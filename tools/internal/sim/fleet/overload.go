@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -35,6 +36,18 @@ func (r *Fleet) Displace(selected func(nostr.PubKey) bool) (n int) {
 		}
 	}
 	return n
+}
+
+// AddTyping makes the humans together send perSecond more typing indicators, until stop is called.
+func (r *Fleet) AddTyping(ctx context.Context, perSecond float64) (stop func()) {
+	perHour := perSecond * time.Hour.Seconds() / float64(len(r.humans))
+	adding, stop := context.WithCancel(ctx)
+	for _, h := range r.humans {
+		h.whileOnline(adding, "added typing", perHour, func(due time.Time, random *rand.Rand) error {
+			return h.sendTyping(ctx, due, random) // an indicator that is under way outlasts stop
+		})
+	}
+	return stop
 }
 
 // Settle waits until every human has loaded their data and none is displaced. It fails if no further human
