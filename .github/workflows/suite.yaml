@@ -39,10 +39,6 @@ jobs:
           curl -fsSL -o /usr/local/bin/gitea "https://dl.gitea.com/gitea/$GITEA/gitea-$GITEA-linux-amd64"
           chmod +x /usr/local/bin/gitea
         env: {GITEA: 1.25.5}
-      - name: Install Firefox and WebKitGTK
-        if: inputs.suite == 'test-all ONLY=browsers'
-        run: apt-get update -qq && apt-get install -y -qq firefox-esr webkit2gtk-driver xvfb xauth
-        env: {DEBIAN_FRONTEND: noninteractive}
       - run: tools/setup/postgres.sh --chart >>"$GITHUB_PATH"
       - name: Run the suite
         shell: bash # for pipefail

@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
 # Installs the Debian packages whose programs CI's tests run, unless those programs are on the PATH. Needs root.
+#
+# usage: packages.sh [SUITE...]     also installs what only the named suites of "make test-all" need
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -24,6 +26,9 @@ need runc
 need busybox
 need promtool prometheus
 need prometheus-alertmanager
+if [[ $* == *browsers* ]] && ! tools/setup/web.sh browsers >/dev/null 2>&1; then
+	missing+=(firefox-esr webkit2gtk-driver xvfb xauth)
+fi
 
 [ ${#missing[@]} -gt 0 ] || exit 0
 command -v apt-get >/dev/null || { echo "install these packages: ${missing[*]}" >&2 && exit 1; }

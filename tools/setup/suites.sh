@@ -5,7 +5,7 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit
 trap 'exit 130' INT
-. tools/setup/strict.sh
+. tools/setup/strict.sh "$@"
 
 summary=
 status=0
