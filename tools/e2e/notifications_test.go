@@ -3,7 +3,6 @@ package e2e_test
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -38,7 +37,7 @@ func newDevice(t *testing.T) *device {
 	t.Helper()
 	d := &device{status: http.StatusCreated}
 	keys := pushdevice.New()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	_, endpoint := startReceiver(t, func(w http.ResponseWriter, r *http.Request) {
 		push, err := keys.Read(r.Body)
 		if err != nil {
 			t.Error(err)
@@ -48,11 +47,8 @@ func newDevice(t *testing.T) *device {
 		d.received = append(d.received, push)
 		w.Header().Set("Retry-After", "7200")
 		w.WriteHeader(d.status)
-	}))
-	t.Cleanup(server.Close)
-	// Ports are reused, and an endpoint identifies its device.
-	d.subscription = keys.Subscription(server.URL)
-	d.subscription.Endpoint += "/" + d.subscription.Keys.Auth
+	})
+	d.subscription = keys.Subscription(endpoint)
 	return d
 }
 

@@ -3,7 +3,6 @@ package e2e_test
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 
 	"github.com/google/uuid"
@@ -42,17 +41,16 @@ func (f *workflowFixture) api(name string) *sdk.Client {
 // A secret reaches its origin, and nothing that the channel's members can read.
 func testWorkflowSecrets(f *workflowFixture) {
 	received := make(chan string, 1)
-	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	origin, receiver := startReceiver(f.T, func(w http.ResponseWriter, r *http.Request) {
 		received <- r.Header.Get("Authorization")
 		fmt.Fprint(w, r.Header.Get("Authorization"))
-	}))
-	defer receiver.Close()
+	})
 	f.accepted(f.save(f.owner, `
 name: Deploy
 trigger: {on: manual}
-steps: [{id: a, action: call_webhook, url: "`+receiver.URL+`", headers: {Authorization: "Bearer {{secrets.KEY}}"}}]`))
+steps: [{id: a, action: call_webhook, url: "`+receiver+`", headers: {Authorization: "Bearer {{secrets.KEY}}"}}]`))
 	ref := api.SecretRef{Workflow: uuid.MustParse(f.workflow), Name: "KEY"}
-	secret := api.SecretValue{SecretRef: ref, Origin: receiver.URL, Value: "hunter2"}
+	secret := api.SecretValue{SecretRef: ref, Origin: origin, Value: "hunter2"}
 	state, err := api.SetSecret.Call(f.Context(), f.api("owner"), secret)
 	require.NoError(f, err)
 	require.Equal(f, "KEY", state.Secrets[0].Name)

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"time"
 
@@ -22,13 +21,12 @@ import (
 
 func testWorkflowActions(f *workflowFixture) {
 	headers, bodies := make(chan http.Header, 1), make(chan []byte, 1)
-	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	_, receiver := startReceiver(f.T, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		headers <- r.Header
 		bodies <- body
 		io.WriteString(w, "TICKET-7")
-	}))
-	defer receiver.Close()
+	})
 	profile := f.member.MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"Ada L"}`))
 	saved := f.accepted(f.save(f.owner, `
 name: Everything
@@ -36,7 +34,7 @@ trigger: {on: message_posted}
 steps:
   - {id: react, action: add_reaction, emoji: "👀"}
   - {id: react_again, action: add_reaction, emoji: "👀"}
-  - {id: call, action: call_webhook, url: "`+receiver.URL+`", body: '{"text": "{{trigger.text}}"}'}
+  - {id: call, action: call_webhook, url: "`+receiver+`", body: '{"text": "{{trigger.text}}"}'}
   - {id: wait, action: delay, duration: 10ms}
   - {id: topic, if: steps_call_output_status == 200, action: set_channel_topic, topic: "{{steps.call.output.body}}"}
   - {id: dm, action: send_dm, to: "{{trigger.author | npub}}", text: for the member}
