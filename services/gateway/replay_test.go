@@ -113,6 +113,7 @@ func TestReplay_UsesPostgresWithoutNATS(t *testing.T) {
 				c := newReplayCluster(t)
 				before := c.token()
 				require.Equal(t, http.StatusOK, c.read(0, before))
+				synctest.Wait() // a gateway that is cut off before the claim reaches it accepts the token
 				c.bus.Set(state)
 				require.Equal(t, http.StatusUnauthorized, c.read(1, before))
 				require.Equal(t, 1, c.readOnce())
