@@ -78,7 +78,7 @@ build: services bin/cluster bin/chaos bin/bench ## Build all binaries into bin/
 web: $(WEB_BUNDLE) ## Build the web app, which later Go builds embed
 
 ##@ Test
-SUITES := ci go race modules new-user interop web browsers walkthrough bench chaos
+SUITES := static go race conformance modules new-user interop web browsers walkthrough bench chaos
 .PHONY: test ci test-all $(SUITES:%=suite/%) ci/go ci/race coverage conformance chart-test k8s-e2e fuzz
 
 # Each test copies a database of several hundred files. Keep them in memory if 4 GiB are free.
@@ -106,7 +106,7 @@ test: go gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, AR
 ci: ## Run what every change must pass, which includes make test (needs Linux and root)
 	@.ci/run
 
-test-all: ## Run what a release must pass, which includes make ci (ONLY names suites; PACKAGES, ARGS, SPECS)
+test-all: ## Run what a release must pass, which covers make ci (ONLY names suites; PACKAGES, ARGS, SPECS)
 	@tools/setup/suites.sh $(or $(ONLY),$(SUITES))
 
 # The end-to-end tests run the services in their own process, so they count too.
@@ -127,7 +127,11 @@ DELIVERY := ./services/gateway/... ./services/fanout/... ./services/ingest/inter
 ci/race: go gotestsum
 	@$(call go_test,$(DELIVERY),-short $(RACE_WITH_SYNCTEST) -p 3)
 
-suite/ci: ci
+# The other steps of make ci are parts of the suites go, race, conformance, new-user and web.
+suite/static:
+	@.ci/run --static
+
+suite/conformance: conformance
 
 # What the tests with the build tag "integration" start.
 PROGRAMS := web-if-possible servers bin/cluster versitygw dex

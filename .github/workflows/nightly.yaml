@@ -6,7 +6,7 @@ on:
 permissions: {contents: read}
 
 jobs:
-  # The suites of "make test-all", except the one that ci.yaml runs.
+  # The suites of "make test-all", except static and conformance, which ci.yaml runs.
   suite:
     name: ${{ matrix.suite }}
     strategy:
