@@ -1858,6 +1858,31 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION public.convert_00500(community bigint) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+    -- Kind 40099 is the relay's notice in the channel. Nothing else records when the visibility changed.
+    narrowed bigint[] := ARRAY(
+        SELECT c.id FROM ingest.channels c
+        WHERE c.community_id = community AND public.whole_community(c.community_id) AND c.visibility = 'private'
+            AND c.id IN (
+                SELECT channel_id FROM ingest.channel_invites
+                WHERE community_id = community AND public.whole_community(community_id)
+                UNION SELECT unnest(channels) FROM ingest.invites
+                WHERE community_id = community AND public.whole_community(community_id))
+            AND EXISTS (
+                SELECT FROM ingest.events e
+                WHERE e.community_id = community AND e.channel_id = c.id AND nullif(e.kind, 9) = 40099
+                    AND e.committed_at > now() - interval '31 days'
+                    AND position('visibility_changed'::bytea IN e.body) > 0 OFFSET 0));
+BEGIN
+    DELETE FROM ingest.channel_invites WHERE community_id = community AND channel_id = ANY (narrowed);
+    UPDATE ingest.invites SET channels = ARRAY(SELECT unnest(channels) EXCEPT SELECT unnest(narrowed))
+    WHERE community_id = community AND public.whole_community(community_id) AND channels && narrowed;
+END
+$$;
+
 CREATE FUNCTION public.is_backdated(stamp timestamp with time zone, cutoff timestamp with time zone) RETURNS boolean
     LANGUAGE sql STABLE
     AS $$
@@ -3913,7 +3938,7 @@ INSERT INTO commitlog.consumers VALUES ('audit', true, true, false);
 INSERT INTO commitlog.consumers VALUES ('media', false, false, false);
 INSERT INTO commitlog.consumers VALUES ('workflow', true, false, false);
 
-INSERT INTO ingest.backup_state VALUES (1, '2027-01-02 05:24:08.939395+00', false, 0);
+INSERT INTO ingest.backup_state VALUES (1, '2027-01-03 14:15:11.598229+00', false, 0);
 
 INSERT INTO public.apiary_definitions VALUES ('637a5db2b2ebf61ac888ed916d8fe63d');
 INSERT INTO public.apiary_definitions VALUES ('caa8377c29602288d4a9f1382feb64c6');
@@ -4118,37 +4143,38 @@ INSERT INTO public.apiary_definitions VALUES ('132c1e8b0096caae27f7e02c0857bd10'
 INSERT INTO public.apiary_definitions VALUES ('e4948b165d029d13319055080278e0db');
 INSERT INTO public.apiary_definitions VALUES ('58e4af211d935305b7fc2e76b530c139');
 
-INSERT INTO public.apiary_migrations VALUES (1, 0, true, '2027-01-02 05:24:08.822592');
-INSERT INTO public.apiary_migrations VALUES (2, 111, true, '2027-01-02 05:24:08.935292');
-INSERT INTO public.apiary_migrations VALUES (3, 329, true, '2027-01-02 05:24:08.939395');
-INSERT INTO public.apiary_migrations VALUES (4, 330, true, '2027-01-02 05:24:09.46421');
-INSERT INTO public.apiary_migrations VALUES (5, 331, true, '2027-01-02 05:24:09.470546');
-INSERT INTO public.apiary_migrations VALUES (6, 340, true, '2027-01-02 05:24:09.473824');
-INSERT INTO public.apiary_migrations VALUES (7, 341, true, '2027-01-02 05:24:09.479151');
-INSERT INTO public.apiary_migrations VALUES (8, 350, true, '2027-01-02 05:24:09.487175');
-INSERT INTO public.apiary_migrations VALUES (9, 360, true, '2027-01-02 05:24:09.505911');
-INSERT INTO public.apiary_migrations VALUES (10, 370, true, '2027-01-02 05:24:09.515042');
-INSERT INTO public.apiary_migrations VALUES (11, 371, true, '2027-01-02 05:24:09.519208');
-INSERT INTO public.apiary_migrations VALUES (12, 380, true, '2027-01-02 05:24:09.522707');
-INSERT INTO public.apiary_migrations VALUES (13, 400, true, '2027-01-02 05:24:09.527917');
-INSERT INTO public.apiary_migrations VALUES (14, 410, true, '2027-01-02 05:24:09.541379');
-INSERT INTO public.apiary_migrations VALUES (15, 411, true, '2027-01-02 05:24:09.544088');
-INSERT INTO public.apiary_migrations VALUES (16, 420, true, '2027-01-02 05:24:09.548261');
-INSERT INTO public.apiary_migrations VALUES (17, 421, true, '2027-01-02 05:24:09.552564');
-INSERT INTO public.apiary_migrations VALUES (18, 430, true, '2027-01-02 05:24:09.554278');
-INSERT INTO public.apiary_migrations VALUES (19, 440, true, '2027-01-02 05:24:09.55661');
-INSERT INTO public.apiary_migrations VALUES (20, 450, true, '2027-01-02 05:24:09.563854');
-INSERT INTO public.apiary_migrations VALUES (21, 451, true, '2027-01-02 05:24:09.571077');
-INSERT INTO public.apiary_migrations VALUES (22, 492, true, '2027-01-02 05:24:09.979828');
+INSERT INTO public.apiary_migrations VALUES (1, 0, true, '2027-01-03 14:15:11.507721');
+INSERT INTO public.apiary_migrations VALUES (2, 111, true, '2027-01-03 14:15:11.595408');
+INSERT INTO public.apiary_migrations VALUES (3, 329, true, '2027-01-03 14:15:11.598229');
+INSERT INTO public.apiary_migrations VALUES (4, 330, true, '2027-01-03 14:15:12.115291');
+INSERT INTO public.apiary_migrations VALUES (5, 331, true, '2027-01-03 14:15:12.124425');
+INSERT INTO public.apiary_migrations VALUES (6, 340, true, '2027-01-03 14:15:12.129389');
+INSERT INTO public.apiary_migrations VALUES (7, 341, true, '2027-01-03 14:15:12.135828');
+INSERT INTO public.apiary_migrations VALUES (8, 350, true, '2027-01-03 14:15:12.141287');
+INSERT INTO public.apiary_migrations VALUES (9, 360, true, '2027-01-03 14:15:12.160353');
+INSERT INTO public.apiary_migrations VALUES (10, 370, true, '2027-01-03 14:15:12.169042');
+INSERT INTO public.apiary_migrations VALUES (11, 371, true, '2027-01-03 14:15:12.174395');
+INSERT INTO public.apiary_migrations VALUES (12, 380, true, '2027-01-03 14:15:12.1777');
+INSERT INTO public.apiary_migrations VALUES (13, 400, true, '2027-01-03 14:15:12.183072');
+INSERT INTO public.apiary_migrations VALUES (14, 410, true, '2027-01-03 14:15:12.19491');
+INSERT INTO public.apiary_migrations VALUES (15, 411, true, '2027-01-03 14:15:12.197978');
+INSERT INTO public.apiary_migrations VALUES (16, 420, true, '2027-01-03 14:15:12.200502');
+INSERT INTO public.apiary_migrations VALUES (17, 421, true, '2027-01-03 14:15:12.206075');
+INSERT INTO public.apiary_migrations VALUES (18, 430, true, '2027-01-03 14:15:12.208198');
+INSERT INTO public.apiary_migrations VALUES (19, 440, true, '2027-01-03 14:15:12.211773');
+INSERT INTO public.apiary_migrations VALUES (20, 450, true, '2027-01-03 14:15:12.219941');
+INSERT INTO public.apiary_migrations VALUES (21, 451, true, '2027-01-03 14:15:12.230269');
+INSERT INTO public.apiary_migrations VALUES (22, 500, true, '2027-01-03 14:15:12.232646');
+INSERT INTO public.apiary_migrations VALUES (23, 501, true, '2027-01-03 14:15:12.606568');
 
-INSERT INTO workflow.river_migration VALUES ('main', 1, '2027-01-02 05:24:08.861792+00');
-INSERT INTO workflow.river_migration VALUES ('main', 2, '2027-01-02 05:24:08.86742+00');
-INSERT INTO workflow.river_migration VALUES ('main', 3, '2027-01-02 05:24:08.883067+00');
-INSERT INTO workflow.river_migration VALUES ('main', 4, '2027-01-02 05:24:08.885521+00');
-INSERT INTO workflow.river_migration VALUES ('main', 5, '2027-01-02 05:24:08.893642+00');
-INSERT INTO workflow.river_migration VALUES ('main', 6, '2027-01-02 05:24:08.908481+00');
-INSERT INTO workflow.river_migration VALUES ('main', 7, '2027-01-02 05:24:08.913219+00');
-INSERT INTO workflow.river_migration VALUES ('main', 8, '2027-01-02 05:24:08.933506+00');
+INSERT INTO workflow.river_migration VALUES ('main', 1, '2027-01-03 14:15:11.527345+00');
+INSERT INTO workflow.river_migration VALUES ('main', 2, '2027-01-03 14:15:11.535571+00');
+INSERT INTO workflow.river_migration VALUES ('main', 3, '2027-01-03 14:15:11.552649+00');
+INSERT INTO workflow.river_migration VALUES ('main', 4, '2027-01-03 14:15:11.555632+00');
+INSERT INTO workflow.river_migration VALUES ('main', 5, '2027-01-03 14:15:11.563882+00');
+INSERT INTO workflow.river_migration VALUES ('main', 6, '2027-01-03 14:15:11.578607+00');
+INSERT INTO workflow.river_migration VALUES ('main', 7, '2027-01-03 14:15:11.583239+00');
+INSERT INTO workflow.river_migration VALUES ('main', 8, '2027-01-03 14:15:11.593694+00');
 
 SELECT pg_catalog.setval('commitlog.audit_records_id_seq', 1, false);
 
@@ -4164,7 +4190,7 @@ SELECT pg_catalog.setval('ingest.communities_id_seq', 1, false);
 
 SELECT pg_catalog.setval('ingest.moderation_actions_id_seq', 1, false);
 
-SELECT pg_catalog.setval('public.apiary_migrations_id_seq', 22, true);
+SELECT pg_catalog.setval('public.apiary_migrations_id_seq', 23, true);
 
 SELECT pg_catalog.setval('search.deletions_position_seq', 1, false);
 
@@ -5434,6 +5460,8 @@ REVOKE ALL ON FUNCTION public.convert_00370(community bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION public.convert_00371(community bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION public.convert_00380(community bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION public.convert_00500(community bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION public.subjects_00370(community bigint, body bytea) FROM PUBLIC;
 
