@@ -1,6 +1,7 @@
 package objstore
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -82,13 +83,20 @@ func guardedTransport(endpoint *url.URL) (*http.Transport, error) {
 }
 
 // Put implements Store. It sends a single request, because an interrupted multipart upload would
-// leave its parts in the bucket.
+// leave its parts in the bucket. It retries that request if r is an [io.ReaderAt], or if size is at most
+// 64 MiB, in which case it buffers r.
 func (s *S3) Put(ctx context.Context, key string, r io.Reader, size int64) error {
 	if err := checkKey(key); err != nil {
 		return err
 	}
 	if file, ok := r.(io.ReaderAt); ok {
 		r = io.NewSectionReader(file, 0, size) // can be rewound for a retry
+	} else if size <= streamPartSize {
+		data := make([]byte, size)
+		if _, err := io.ReadFull(r, data); err != nil {
+			return s.wrap("write", key, err)
+		}
+		r = bytes.NewReader(data)
 	} else {
 		r = io.LimitReader(r, size)
 	}
