@@ -320,8 +320,6 @@ backup:
     existingSecret: ""
   # -- PersistentVolumeClaim to write the archives to, instead of a bucket.
   existingClaim: ""
-  # -- Continue a restore despite lost files, forged events or a broken audit log.
-  allowDamaged: false
   # -- Number of archives to keep. Damaged ones are counted separately. 0 keeps all.
   keep: 7
   # -- Existing service account with an IAM role for the buckets. With a media bucket, the default is media's.
@@ -340,7 +338,7 @@ restore:
   archive: ""
   # -- Secret with the age key in the entry backup.key.
   identitySecret: apiary-backup-key
-  # -- Additional arguments, such as --community=team.example.
+  # -- Additional arguments, such as --community=team.example or --allow-damaged.
   extraArgs: []
 
 # Pod settings for the migration, community, backup and restore Jobs and helm test.

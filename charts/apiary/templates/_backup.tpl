@@ -63,9 +63,6 @@ spec:
       imagePullPolicy: {{ include "apiary.pullPolicy" $v.image }}
       args:
         {{- toYaml .args | nindent 8 }}
-        {{- if $b.allowDamaged }}
-        - --allow-damaged
-        {{- end }}
         {{- if $b.s3.bucket }}
         {{- range $key, $value := omit $b.s3 "existingSecret" "prefix" }}
         - {{ printf "--archive.s3.%s=%s" $key $value | quote }}

@@ -36,12 +36,12 @@ tests:
       - equal: {path: spec.jobTemplate.spec.template.spec.serviceAccountName, value: RELEASE-NAME-apiary-media}
   - it: writes to a bucket
     set:
-      backup: {enabled: true, existingClaim: "", allowDamaged: true, s3: {bucket: archives, existingSecret: keys}}
+      backup: {enabled: true, existingClaim: "", s3: {bucket: archives, existingSecret: keys}}
       media.s3.bucket: ""
     asserts:
       - equal:
           path: spec.jobTemplate.spec.template.spec.containers[0].args
-          value: [backup, apiary/, --keep=7, --recipient=age1example, --allow-damaged, --archive.s3.bucket=archives,
+          value: [backup, apiary/, --keep=7, --recipient=age1example, --archive.s3.bucket=archives,
             "--archive.s3.endpoint=https://s3.amazonaws.com", --archive.s3.region=, --data=/data]
       - contains:
           path: spec.jobTemplate.spec.template.spec.containers[0].env
@@ -69,3 +69,7 @@ tests:
       - contains:
           path: spec.template.spec.volumes
           content: {name: identity, secret: {secretName: apiary-backup-key}}
+  - it: refuses the value of 0.7.0 that would make every restore accept forgeries
+    set: {restore.archive: monday.age, backup.allowDamaged: true}
+    asserts:
+      - failedTemplate: {errorPattern: allowDamaged}
