@@ -20,6 +20,8 @@ import (
 
 const (
 	maxS3Attempts = 3
+	// maxRetryBuffer is small, because the garbage collector lets several buffers pile up during a restore.
+	maxRetryBuffer = 16 << 20
 	// stallTimeout is how long a request may make no progress.
 	stallTimeout = 15 * time.Second
 	probeTimeout = 5 * time.Second
@@ -84,14 +86,14 @@ func guardedTransport(endpoint *url.URL) (*http.Transport, error) {
 
 // Put implements Store. It sends a single request, because an interrupted multipart upload would
 // leave its parts in the bucket. It retries that request if r is an [io.ReaderAt], or if size is at most
-// 64 MiB, in which case it buffers r.
+// 16 MiB, in which case it buffers r.
 func (s *S3) Put(ctx context.Context, key string, r io.Reader, size int64) error {
 	if err := checkKey(key); err != nil {
 		return err
 	}
 	if file, ok := r.(io.ReaderAt); ok {
 		r = io.NewSectionReader(file, 0, size) // can be rewound for a retry
-	} else if size <= streamPartSize {
+	} else if size <= maxRetryBuffer {
 		data := make([]byte, size)
 		if _, err := io.ReadFull(r, data); err != nil {
 			return s.wrap("write", key, err)

@@ -278,7 +278,7 @@ func (a *Archive) walk(visit func(entry) error) error {
 			return a.finish()
 		}
 		parts := strings.SplitN(h.Name, "/", 3)
-		if len(parts) != 3 || parts[1] != objectsDir && h.Size > maxBuffered {
+		if h.Typeflag != tar.TypeReg || len(parts) != 3 || parts[1] != objectsDir && h.Size > maxBuffered {
 			return corrupt(fmt.Errorf("unexpected entry %q", h.Name))
 		}
 		e := entry{uuid: parts[0], dir: parts[1], name: parts[2], size: h.Size}

@@ -185,6 +185,10 @@ func TestCheck_RefusesMalformedEntries(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { require.ErrorContains(t, check(&tar.Header{Name: name, Size: tt.size}), tt.want) })
 	}
+	// The tar reader accepts a negative size in an entry that has no content.
+	for _, name := range []string{"a/objects/file", "a/rows/listed/0"} {
+		require.ErrorContains(t, check(&tar.Header{Name: name, Typeflag: tar.TypeSymlink, Size: -1}), "unexpected entry")
+	}
 }
 
 func TestOpen_ExplainsHowToConvertOldArchive(t *testing.T) {
