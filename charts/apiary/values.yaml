@@ -320,6 +320,8 @@ backup:
     existingSecret: ""
   # -- PersistentVolumeClaim to write the archives to, instead of a bucket.
   existingClaim: ""
+  # -- Ignored, so that the values of 0.7.0 stay valid. List --allow-damaged in restore.extraArgs instead.
+  allowDamaged: false
   # -- Number of archives to keep. Damaged ones are counted separately. 0 keeps all.
   keep: 7
   # -- Existing service account with an IAM role for the buckets. With a media bucket, the default is media's.

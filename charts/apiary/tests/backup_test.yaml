@@ -69,7 +69,7 @@ tests:
       - contains:
           path: spec.template.spec.volumes
           content: {name: identity, secret: {secretName: apiary-backup-key}}
-  - it: refuses the value of 0.7.0 that would make every restore accept forgeries
+  - it: ignores the value of 0.7.0 that would make every restore accept forgeries
     set: {restore.archive: monday.age, backup.allowDamaged: true}
     asserts:
-      - failedTemplate: {errorPattern: allowDamaged}
+      - notContains: {path: "spec.template.spec.containers[0].args", content: --allow-damaged}
