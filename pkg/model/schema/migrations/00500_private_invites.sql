@@ -1,12 +1,13 @@
 -- Ends the invites of the channels that 0.7.0 has made private. Nobody had a reason to keep their codes secret
--- until then. An invite lasts at most 30 days, and the extra day allows for its maker's clock.
+-- until then. An invite lasts at most 30 days, and the extra day allows for its maker's clock. Later invites
+-- end too, because an invite does not record when it was created.
 
 -- +goose Up
 
 -- +goose StatementBegin
 CREATE FUNCTION public.convert_00500(community bigint) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    -- Kind 40099 is the relay's notice in the channel. Nothing else records when the visibility changed.
+    -- Kind 40099 is the relay's notice in the channel. Unlike an edit, it proves that the visibility changed.
     narrowed bigint[] := ARRAY(
         SELECT c.id FROM ingest.channels c
         WHERE c.community_id = community AND public.whole_community(c.community_id) AND c.visibility = 'private'

@@ -1862,7 +1862,7 @@ CREATE FUNCTION public.convert_00500(community bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
 DECLARE
-    -- Kind 40099 is the relay's notice in the channel. Nothing else records when the visibility changed.
+    -- Kind 40099 is the relay's notice in the channel. Unlike an edit, it proves that the visibility changed.
     narrowed bigint[] := ARRAY(
         SELECT c.id FROM ingest.channels c
         WHERE c.community_id = community AND public.whole_community(c.community_id) AND c.visibility = 'private'
@@ -3938,7 +3938,7 @@ INSERT INTO commitlog.consumers VALUES ('audit', true, true, false);
 INSERT INTO commitlog.consumers VALUES ('media', false, false, false);
 INSERT INTO commitlog.consumers VALUES ('workflow', true, false, false);
 
-INSERT INTO ingest.backup_state VALUES (1, '2027-01-03 14:15:11.598229+00', false, 0);
+INSERT INTO ingest.backup_state VALUES (1, '2027-01-03 14:25:31.82006+00', false, 0);
 
 INSERT INTO public.apiary_definitions VALUES ('637a5db2b2ebf61ac888ed916d8fe63d');
 INSERT INTO public.apiary_definitions VALUES ('caa8377c29602288d4a9f1382feb64c6');
@@ -4143,38 +4143,38 @@ INSERT INTO public.apiary_definitions VALUES ('132c1e8b0096caae27f7e02c0857bd10'
 INSERT INTO public.apiary_definitions VALUES ('e4948b165d029d13319055080278e0db');
 INSERT INTO public.apiary_definitions VALUES ('58e4af211d935305b7fc2e76b530c139');
 
-INSERT INTO public.apiary_migrations VALUES (1, 0, true, '2027-01-03 14:15:11.507721');
-INSERT INTO public.apiary_migrations VALUES (2, 111, true, '2027-01-03 14:15:11.595408');
-INSERT INTO public.apiary_migrations VALUES (3, 329, true, '2027-01-03 14:15:11.598229');
-INSERT INTO public.apiary_migrations VALUES (4, 330, true, '2027-01-03 14:15:12.115291');
-INSERT INTO public.apiary_migrations VALUES (5, 331, true, '2027-01-03 14:15:12.124425');
-INSERT INTO public.apiary_migrations VALUES (6, 340, true, '2027-01-03 14:15:12.129389');
-INSERT INTO public.apiary_migrations VALUES (7, 341, true, '2027-01-03 14:15:12.135828');
-INSERT INTO public.apiary_migrations VALUES (8, 350, true, '2027-01-03 14:15:12.141287');
-INSERT INTO public.apiary_migrations VALUES (9, 360, true, '2027-01-03 14:15:12.160353');
-INSERT INTO public.apiary_migrations VALUES (10, 370, true, '2027-01-03 14:15:12.169042');
-INSERT INTO public.apiary_migrations VALUES (11, 371, true, '2027-01-03 14:15:12.174395');
-INSERT INTO public.apiary_migrations VALUES (12, 380, true, '2027-01-03 14:15:12.1777');
-INSERT INTO public.apiary_migrations VALUES (13, 400, true, '2027-01-03 14:15:12.183072');
-INSERT INTO public.apiary_migrations VALUES (14, 410, true, '2027-01-03 14:15:12.19491');
-INSERT INTO public.apiary_migrations VALUES (15, 411, true, '2027-01-03 14:15:12.197978');
-INSERT INTO public.apiary_migrations VALUES (16, 420, true, '2027-01-03 14:15:12.200502');
-INSERT INTO public.apiary_migrations VALUES (17, 421, true, '2027-01-03 14:15:12.206075');
-INSERT INTO public.apiary_migrations VALUES (18, 430, true, '2027-01-03 14:15:12.208198');
-INSERT INTO public.apiary_migrations VALUES (19, 440, true, '2027-01-03 14:15:12.211773');
-INSERT INTO public.apiary_migrations VALUES (20, 450, true, '2027-01-03 14:15:12.219941');
-INSERT INTO public.apiary_migrations VALUES (21, 451, true, '2027-01-03 14:15:12.230269');
-INSERT INTO public.apiary_migrations VALUES (22, 500, true, '2027-01-03 14:15:12.232646');
-INSERT INTO public.apiary_migrations VALUES (23, 501, true, '2027-01-03 14:15:12.606568');
+INSERT INTO public.apiary_migrations VALUES (1, 0, true, '2027-01-03 14:25:31.735024');
+INSERT INTO public.apiary_migrations VALUES (2, 111, true, '2027-01-03 14:25:31.817186');
+INSERT INTO public.apiary_migrations VALUES (3, 329, true, '2027-01-03 14:25:31.82006');
+INSERT INTO public.apiary_migrations VALUES (4, 330, true, '2027-01-03 14:25:32.283797');
+INSERT INTO public.apiary_migrations VALUES (5, 331, true, '2027-01-03 14:25:32.29336');
+INSERT INTO public.apiary_migrations VALUES (6, 340, true, '2027-01-03 14:25:32.296239');
+INSERT INTO public.apiary_migrations VALUES (7, 341, true, '2027-01-03 14:25:32.303178');
+INSERT INTO public.apiary_migrations VALUES (8, 350, true, '2027-01-03 14:25:32.308911');
+INSERT INTO public.apiary_migrations VALUES (9, 360, true, '2027-01-03 14:25:32.327293');
+INSERT INTO public.apiary_migrations VALUES (10, 370, true, '2027-01-03 14:25:32.335933');
+INSERT INTO public.apiary_migrations VALUES (11, 371, true, '2027-01-03 14:25:32.340982');
+INSERT INTO public.apiary_migrations VALUES (12, 380, true, '2027-01-03 14:25:32.344005');
+INSERT INTO public.apiary_migrations VALUES (13, 400, true, '2027-01-03 14:25:32.348905');
+INSERT INTO public.apiary_migrations VALUES (14, 410, true, '2027-01-03 14:25:32.360578');
+INSERT INTO public.apiary_migrations VALUES (15, 411, true, '2027-01-03 14:25:32.363738');
+INSERT INTO public.apiary_migrations VALUES (16, 420, true, '2027-01-03 14:25:32.366355');
+INSERT INTO public.apiary_migrations VALUES (17, 421, true, '2027-01-03 14:25:32.371837');
+INSERT INTO public.apiary_migrations VALUES (18, 430, true, '2027-01-03 14:25:32.37398');
+INSERT INTO public.apiary_migrations VALUES (19, 440, true, '2027-01-03 14:25:32.377191');
+INSERT INTO public.apiary_migrations VALUES (20, 450, true, '2027-01-03 14:25:32.384274');
+INSERT INTO public.apiary_migrations VALUES (21, 451, true, '2027-01-03 14:25:32.393338');
+INSERT INTO public.apiary_migrations VALUES (22, 500, true, '2027-01-03 14:25:32.395432');
+INSERT INTO public.apiary_migrations VALUES (23, 501, true, '2027-01-03 14:25:32.721336');
 
-INSERT INTO workflow.river_migration VALUES ('main', 1, '2027-01-03 14:15:11.527345+00');
-INSERT INTO workflow.river_migration VALUES ('main', 2, '2027-01-03 14:15:11.535571+00');
-INSERT INTO workflow.river_migration VALUES ('main', 3, '2027-01-03 14:15:11.552649+00');
-INSERT INTO workflow.river_migration VALUES ('main', 4, '2027-01-03 14:15:11.555632+00');
-INSERT INTO workflow.river_migration VALUES ('main', 5, '2027-01-03 14:15:11.563882+00');
-INSERT INTO workflow.river_migration VALUES ('main', 6, '2027-01-03 14:15:11.578607+00');
-INSERT INTO workflow.river_migration VALUES ('main', 7, '2027-01-03 14:15:11.583239+00');
-INSERT INTO workflow.river_migration VALUES ('main', 8, '2027-01-03 14:15:11.593694+00');
+INSERT INTO workflow.river_migration VALUES ('main', 1, '2027-01-03 14:25:31.752179+00');
+INSERT INTO workflow.river_migration VALUES ('main', 2, '2027-01-03 14:25:31.759554+00');
+INSERT INTO workflow.river_migration VALUES ('main', 3, '2027-01-03 14:25:31.776612+00');
+INSERT INTO workflow.river_migration VALUES ('main', 4, '2027-01-03 14:25:31.778659+00');
+INSERT INTO workflow.river_migration VALUES ('main', 5, '2027-01-03 14:25:31.785634+00');
+INSERT INTO workflow.river_migration VALUES ('main', 6, '2027-01-03 14:25:31.79998+00');
+INSERT INTO workflow.river_migration VALUES ('main', 7, '2027-01-03 14:25:31.804449+00');
+INSERT INTO workflow.river_migration VALUES ('main', 8, '2027-01-03 14:25:31.815409+00');
 
 SELECT pg_catalog.setval('commitlog.audit_records_id_seq', 1, false);
 
