@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -26,27 +28,29 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// fakeDatabaseClock puts the test's database on a server that loads libfaketime. The returned function sets
-// that server's clock to an offset from the real time, such as "+400d". Go programs ignore libfaketime.
-func fakeDatabaseClock(t *testing.T) func(offset string) {
+// fakeDatabaseClock puts the test's database on a server that preloads testdata/clock.c. The returned function
+// sets that server's clock to a number of days ahead of the real time. Go programs keep the real time.
+func fakeDatabaseClock(t *testing.T) func(daysAhead int) {
 	t.Helper()
-	libraries, _ := filepath.Glob("/usr/lib/*/faketime/libfaketime.so.1")
-	if len(libraries) == 0 {
-		prereq.Missing(t, "libfaketime")
+	if _, err := exec.LookPath("cc"); err != nil || runtime.GOOS != "linux" {
+		prereq.Missing(t, "a C compiler on Linux")
 	}
-	dir, err := os.MkdirTemp("", "faketime-") //nolint:usetesting // Postgres may run as another user
+	dir, err := os.MkdirTemp("", "clock-") //nolint:usetesting // Postgres may run as another user
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
 	require.NoError(t, os.Chmod(dir, 0o755))
-	file := filepath.Join(dir, "offset")
-	set := func(offset string) {
-		require.NoError(t, os.WriteFile(file+".new", []byte(offset+"\n"), 0o644))
-		require.NoError(t, os.Rename(file+".new", file))
+	link := filepath.Join(dir, "days")
+	set := func(daysAhead int) {
+		require.NoError(t, os.Symlink(strconv.Itoa(daysAhead), link+".new"))
+		require.NoError(t, os.Rename(link+".new", link))
 	}
-	set("+0")
+	set(0)
+	library := filepath.Join(dir, "clock.so")
+	output, err := exec.CommandContext(t.Context(), "cc", "-shared", "-fPIC", "-DCLOCK_LINK="+strconv.Quote(link),
+		"-o", library, "testdata/clock.c").CombinedOutput()
+	require.NoError(t, err, string(output))
 	bin := filepath.Dir(pgtest.Program(t, "pg_dump"))
-	script := fmt.Sprintf("#!/bin/sh\nLD_PRELOAD=%s FAKETIME_TIMESTAMP_FILE=%s FAKETIME_NO_CACHE=1 "+
-		"FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1 exec %s/postgres \"$@\"\n", libraries[0], file, bin)
+	script := fmt.Sprintf("#!/bin/sh\nLD_PRELOAD=%s exec %s/postgres \"$@\"\n", library, bin)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "postgres"), []byte(script), 0o755))
 	require.NoError(t, os.Symlink(filepath.Join(bin, "initdb"), filepath.Join(dir, "initdb")))
 	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
@@ -110,7 +114,7 @@ func TestClock_400DaysAheadDestroysNothing(t *testing.T) {
 	c.Settle(t, co.host)
 	before := co.inventory()
 
-	setClock("+400d")
+	setClock(400)
 	require.NoError(t, jobtest.Settle(t))
 	// Settle only starts the renewal. If Kill interrupted it, the next one would be five minutes later.
 	co.await(func() bool { // a renewal has written its times by the wrong clock
@@ -123,7 +127,7 @@ func TestClock_400DaysAheadDestroysNothing(t *testing.T) {
 	require.NoError(t, jobtest.Settle(t))
 	require.Contains(t, co.diagnose(), "400 days ahead of the confirmed time, so deletion by age is held back")
 
-	setClock("+0")
+	setClock(0)
 	c.Settle(t, co.host)
 	require.Equal(t, before, co.inventory())
 	require.NotContains(t, co.diagnose(), "clock")

@@ -4,7 +4,6 @@ package e2e_test
 
 import (
 	"bytes"
-	"fmt"
 	"net/url"
 	"os/exec"
 	"slices"
@@ -39,7 +38,7 @@ type copyScene struct {
 	copied   *pgxpool.Pool
 	local    gittest.Repo
 	files    map[string]blossom.Descriptor // by content, which is the uploader's name
-	setClock func(offset string)
+	setClock func(daysAhead int)
 	day      int
 }
 
@@ -113,7 +112,7 @@ func (s *copyScene) runJobs(done func() bool) {
 func (s *copyScene) passDays(days int) {
 	s.Helper()
 	s.day += days
-	s.setClock(fmt.Sprintf("+%dd", s.day))
+	s.setClock(s.day)
 	for _, db := range []*pgxpool.Pool{s.original.DB(), s.copied} {
 		_, err := db.Exec(s.Context(), `UPDATE public.apiary_clock SET confirmed_at = now(), agreed_at = now()`)
 		require.NoError(s, err)

@@ -18,7 +18,7 @@ need npm
 tools/setup/web.sh chromium >/dev/null 2>&1 || need chromium
 need pgbouncer
 need aiosmtpd python3-aiosmtpd
-need faketime
+need cc gcc
 need haproxy
 need nginx
 need podman

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Missing skips the test because the machine lacks what it names, such as "libfaketime". With CI=true,
+// Missing skips the test because the machine lacks what it names, such as "a C compiler". With CI=true,
 // which .ci/run and "make test-all" set, it fails the test instead.
 func Missing(tb testing.TB, what string) {
 	tb.Helper()
