@@ -45,8 +45,7 @@ RACE_WITH_SYNCTEST := $(RACE) -cpu 1
 export GORACE ?= atexit_sleep_ms=0
 # Not every shell expands ~ after DATA=.
 data_flag = $(if $(DATA),--data "$(patsubst ~/%,$(HOME)/%,$(DATA))")
-# The compiler and linker run faster with less garbage collection.
-FAST_TOOLS := -toolexec 'env GOGC=400'
+FAST_TOOLS := -toolexec '"$(CURDIR)/tools/setup/toolexec.sh"'
 
 NPM         := npm --silent --prefix services/web
 WEB_MODULES := services/web/node_modules/.package-lock.json
