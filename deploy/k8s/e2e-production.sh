@@ -27,7 +27,8 @@ connected() {
 	kill -0 "$load" 2>/dev/null || fail "the clients exited"
 	grep -q 'subscribers connected' "$work/load.log"
 }
-doctor() { operator doctor --strict --relay wss://team.example >"$work/doctor.log" 2>&1; }
+# Dex sends no auth_time.
+doctor() { operator doctor --strict --ignore=auth-time --relay wss://team.example >"$work/doctor.log" 2>&1; }
 no_volumes() { [ -z "$(k get pvc -o name)" ]; }
 ended() { k get job "$1" -o 'jsonpath={.status.conditions[*].type}' | grep -qwE 'Complete|Failed'; }
 # finish JOB waits for a Job and prints its log.

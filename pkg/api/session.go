@@ -61,7 +61,8 @@ var (
 		Pattern: "GET /api/logins/{code}", Service: Ingest, Caller: Member, RateLimit: SignInAttempts,
 	})
 	// ApproveLogin lets the device act as the caller. The device's session expires no later than the
-	// caller's session, and cannot approve other logins.
+	// caller's session, has the caller's time of sign-in, and cannot approve other logins. It never exports a key
+	// or deletes an account.
 	ApproveLogin = define[LoginApproval, Empty](Route{
 		Pattern: "PUT /api/logins/{code}", Service: Ingest, Caller: Member, MaxBody: 1 << 10, RateLimit: SignInAttempts,
 	})

@@ -66,6 +66,10 @@ type SignInStart struct {
 	// Link makes the signing key the person's own. Otherwise it is a one-time key, and the relay keeps the
 	// person's key in escrow.
 	Link bool `json:"link,omitempty"`
+	// Again is the key of a person who signs in again. The provider is asked to authenticate them even if it
+	// remembers them, and an account with another key is refused. The result is a new session. The client then
+	// registers its push device with that one, and calls EndSession with the old one.
+	Again nostr.PubKey `json:"again,omitzero"`
 }
 
 // SignInStarted is the response to [SignInStart]. It is valid for ten minutes.

@@ -94,6 +94,12 @@ func responded(err error) bool {
 	return errors.As(err, new(*client.RejectedError)) || errors.As(err, new(*client.StatusError))
 }
 
+// remedies says what helps at a terminal after a refusal. A plain approval cannot make a session recent.
+var remedies = map[errcode.Code]string{
+	errcode.CredentialEnded:      "run apiary login",
+	errcode.RecentSignInRequired: `run apiary login and choose "Sign in again and approve", or use --key`,
+}
+
 // opError is a failed operation. Its message is written for a user at a terminal.
 type opError struct {
 	op       string
@@ -106,8 +112,8 @@ func (e *opError) Unwrap() error { return e.err }
 
 func (e *opError) Error() string {
 	text := e.op + ": " + Printable(e.cause())
-	if refusal, ok := errors.AsType[*client.RejectedError](e.err); ok && refusal.Code == errcode.CredentialEnded {
-		return text + "; run apiary login"
+	if refusal, ok := errors.AsType[*client.RejectedError](e.err); ok && remedies[refusal.Code] != "" {
+		return text + "; " + remedies[refusal.Code]
 	}
 	if errors.Is(e.err, sdk.ErrDenied) && !e.user.IsZero() {
 		text += " (your key: " + e.user.String() + ")" // an admin needs it to grant access

@@ -122,6 +122,20 @@ FROM (
 WHERE starts_at > (SELECT public.confirmed_now()) ORDER BY starts_at LIMIT 100`,
 	stmt.Scans("channels", "communities"), stmt.Uses("community_hosts_community"))
 
+var sqlAuthTime = stmt.Query0[findingRow](`
+SELECT false AS is_error,
+    format('the sign-in provider of %s has never sent auth_time, so every sign-in counts as recent, and a thief who '
+        'has an admin''s cookie of the provider may be able to administer',
+        (SELECT host FROM ingest.community_hosts WHERE community_id = c.id AND is_primary LIMIT 1)) AS problem,
+    'Make the provider put auth_time in ID tokens, and sign in once. If it cannot, keep its own sessions short, '
+        'and pass --ignore=auth-time.' AS remedy
+FROM ingest.identity_providers i
+JOIN ingest.communities_by_id(i.community_id) AS c ON c.archived_at IS NULL AND i.issuer <> ALL (c.auth_time_issuers)
+WHERE EXISTS (SELECT FROM ingest.people p
+    WHERE p.community_id = i.community_id AND public.whole_community(p.community_id)
+        AND p.issuer IS NOT DISTINCT FROM i.issuer AND p.signed_in_at IS NOT NULL OFFSET 0)
+LIMIT 20`, stmt.Scans("identity_providers"), stmt.ScansCommunity("people"), stmt.Uses("community_hosts_community"))
+
 const day = 24 * time.Hour
 
 // maxLag is how far behind a consumer may be.
@@ -136,6 +150,7 @@ func Probes(db *pgxpool.Pool, b *bus.Bus, replicas int) map[string]clusterstatus
 		"postgres-collation":   query(db, sqlCollation),
 		"transactions":         query(db, sqlOldTransactions),
 		"moves":                query(db, sqlMoves),
+		"auth-time":            query(db, sqlAuthTime),
 		"key-rotation":         query(db, sqlKeyRotations),
 		"retention":            query(db, sqlPendingRetention),
 		"commit-log":           func(ctx context.Context) (findings, error) { return checkConsumers(ctx, db) },

@@ -83,7 +83,7 @@ var (
 		"this community keeps its records, so only the relay's operator can erase you")
 	errOwner = fault.New(fault.Restricted,
 		"an owner cannot delete their account; ask the relay's operator to transfer the ownership first")
-	errOldSession = fault.New(fault.Restricted, "sign in again to delete your account").
+	errOldSession = fault.New(fault.Restricted, "sign in again in a browser to delete your account").
 			WithCode(errcode.RecentSignInRequired)
 	errEarlierKeys = fault.New(fault.Restricted,
 		"your key alone cannot erase what you wrote with earlier keys; ask the relay's operator to erase you")

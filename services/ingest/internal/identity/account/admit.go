@@ -14,7 +14,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
-	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -109,6 +108,8 @@ var (
 		"your account is linked to a key that you hold; sign in with that key, or ask an admin to replace it")
 	ErrOtherKey = fault.New(fault.Restricted,
 		"your account already has another key; use that key, or ask an admin to replace it")
+	ErrOtherPerson = fault.New(fault.Restricted,
+		"this is another person's account; sign in with the account that you are already using")
 	ErrExemptKey = fault.New(fault.Restricted, "the emergency key cannot be linked to an account")
 
 	errBanned          = policy.Banned.Fault(nil)
@@ -158,6 +159,12 @@ type Login struct {
 	RefreshToken string
 	// OwnKey is a key that the client has proved to hold. If it is zero, the key comes from escrow.
 	OwnKey nostr.PubKey
+	// Again, unless it is zero, is the key that the account must already have.
+	Again nostr.PubKey
+	// HasAuthTime is true if the token has the claim auth_time. AuthAge is how long ago that time was, or nil if the
+	// claim is absent or invalid.
+	HasAuthTime bool
+	AuthAge     *time.Duration
 	// Device is the name of the session to start.
 	Device string
 }
@@ -208,6 +215,8 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 	switch {
 	case err != nil:
 		return a, err
+	case !l.Again.IsZero() && l.Again != p.PubKey:
+		return a, ErrOtherPerson
 	case deactivated:
 		return a, ErrDeactivated
 	case l.OwnKey.IsZero():
@@ -226,12 +235,9 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 		return a, err
 	}
 	tx.Audit(audit.PersonSignedIn, p.object().With("escrowed", strconv.FormatBool(p.Escrowed)))
-	session, err := credential.StartSession(ctx, tx,
-		credential.Session{Issuer: p.PubKey, Name: l.Device, SID: l.Claims.SessionID})
-	if err != nil {
+	if a.Session, err = issueSession(ctx, tx, l); err != nil {
 		return a, err
 	}
-	a.Session = session.Secret
 	a.PubKey = p.PubKey
 	a.Escrowed = p.Escrowed
 	p.Name = cmp.Or(l.Claims.Name, p.Name)

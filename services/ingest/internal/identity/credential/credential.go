@@ -54,6 +54,9 @@ const (
 	IsUsable = `(t.expires_at > now() AND (t.signed_in OR t.kind <> 'session')
     AND (t.channel_ids = '{}' OR EXISTS (SELECT ` + fromChannels + `)))`
 
+	// SignedInAt is when the person of session t signed in. It is null if that is unknown, which is never recent.
+	SignedInAt = `(t.created_at - t.sign_in_age)`
+
 	// ValidUntil is when the secret whose hash is the parameter @hash expires. It is null if t has no such secret.
 	ValidUntil = `(CASE WHEN t.secret_hash = @hash THEN coalesce(t.access_until, 'infinity')
     ELSE (t.earlier_secrets ->> encode(@hash, 'hex'))::timestamptz END)`
@@ -72,19 +75,24 @@ type insertArgs struct {
 	ChannelIDs []int64
 	TTL        time.Duration
 	SID        string
+	SignInAge  *time.Duration
+	Approved   bool
 }
 
 // sqlInsert stores a credential. A session ends no later than its parent, or a thief could renew one forever. It
-// also inherits the parent's sid, so that the provider's logout finds it even after it has revoked that parent.
+// also inherits the parent's time of sign-in, because an old session can approve a device, and its sid, so that the
+// provider's logout finds it even after it has revoked that parent.
 var sqlInsert = stmt.Query[insertArgs, api.Token](`
 WITH approver AS (
-    SELECT sid, expires_at FROM ingest.credentials
+    SELECT sid, expires_at, now() - ` + SignedInAt + ` AS age FROM ingest.credentials t
     WHERE community_id = @community AND id = @parent AND @kind = 'session')
 INSERT INTO ingest.credentials AS t
-    (community_id, id, kind, issuer, secret_hash, name, host, scopes, channel_ids, parent, sid, signed_in, expires_at)
+    (community_id, id, kind, issuer, secret_hash, name, host, scopes, channel_ids, parent, sid, signed_in, expires_at,
+    sign_in_age, approved)
 VALUES (@community, @id, @kind, @issuer, @hash, @name, @host, @scopes, @channel_ids, nullif(@parent, ''),
     coalesce(nullif(@sid, ''), (SELECT sid FROM approver)), @kind = 'session',
-    least(now() + @ttl::interval, (SELECT expires_at FROM approver)))
+    least(now() + @ttl::interval, (SELECT expires_at FROM approver)),
+    CASE WHEN @parent = '' THEN @sign_in_age::interval ELSE (SELECT age FROM approver) END, @approved)
 RETURNING ` + columns)
 
 // sqlDeleteUnusable keeps a credential whose expiry is not confirmed, because a corrected clock restores it.
@@ -189,15 +197,18 @@ func Digest(secret string) (id string, hash []byte) {
 
 func object(id string) audit.Object { return audit.Object{Type: "token", ID: id} }
 
-// insert stores t with a new secret, and returns it with that secret. channels holds surrogate keys, and sid is the
-// provider's ID for a session's sign-in.
+// insert stores t with a new secret, and returns it with that secret. channels holds surrogate keys, and s is zero
+// unless t is a session.
 func insert(
-	ctx context.Context, tx *txn.Tx, t api.Token, channels []int64, ttl time.Duration, sid string,
+	ctx context.Context, tx *txn.Tx, t api.Token, channels []int64, ttl time.Duration, s Session,
 ) (api.Token, error) {
 	t.Secret = api.TokenPrefix + rand.Text()
 	var hash []byte
 	t.ID, hash = Digest(t.Secret)
-	args := insertArgs{Token: t, Community: tx.Community, Hash: hash, ChannelIDs: channels, TTL: ttl, SID: sid}
+	args := insertArgs{
+		Token: t, Community: tx.Community, Hash: hash, ChannelIDs: channels, TTL: ttl,
+		SID: s.SID, SignInAge: s.SignInAge, Approved: s.Approved,
+	}
 	if err := sqlInsert(args).Scan(ctx, tx.Conn, &t); err != nil {
 		return api.Token{}, fmt.Errorf("store credential: %w", err)
 	}
@@ -218,11 +229,18 @@ func Usable(ctx context.Context, r txn.Reader, id string) (api.Token, error) {
 // recentSignIn is how long after a sign-in its session may do what cannot be undone.
 const recentSignIn = 10 * time.Minute
 
+var sqlIsRecentSignIn = stmt.Query3[tenant.ID, string, time.Duration, bool](`
+SELECT NOT t.approved AND coalesce(` + SignedInAt + ` > now() - $3::interval, false)
+FROM ingest.credentials t WHERE t.community_id = $1 AND t.id = $2 AND ` + IsUsable)
+
 // IsRecentSignIn reports whether the session with the given ID comes directly from a sign-in in the last ten
-// minutes. It returns ErrEnded if the session has expired or was revoked.
+// minutes, which an approved device's never does. It returns ErrEnded if the session has expired or was revoked.
 func IsRecentSignIn(ctx context.Context, tx *txn.Tx, id string) (bool, error) {
-	session, err := Usable(ctx, tx.Reader, id)
-	return err == nil && session.Parent == "" && tx.Now-session.CreatedAt <= int64(recentSignIn.Seconds()), err
+	recent, err := sqlIsRecentSignIn(tx.Community, id, recentSignIn).One(ctx, tx.Conn)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return false, ErrEnded
+	}
+	return recent, err
 }
 
 // Modify calls fn under the community lock, unless the caller's credential has ended.

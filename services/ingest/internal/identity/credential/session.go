@@ -51,6 +51,10 @@ type Session struct {
 	// Parent is the ID of the session that approved this one. SID is the provider's ID for the sign-in. Both
 	// can be empty.
 	Parent, SID string
+	// SignInAge is how long ago the person signed in, or nil if that is unknown. It is ignored if there is a Parent.
+	SignInAge *time.Duration
+	// Approved is true for a device that a session or a signature has approved.
+	Approved bool
 }
 
 // StartSession returns a new session with its secret. It requires the community lock.
@@ -64,7 +68,7 @@ func StartSession(ctx context.Context, tx *txn.Tx, s Session) (api.Token, error)
 	}
 	t := api.Token{Kind: api.SessionCredential, Name: s.Name, Issuer: s.Issuer, Parent: s.Parent}
 	t.Scopes = []string{api.ScopeAccount}
-	t, err = insert(ctx, tx, t, []int64{}, time.Duration(ages.SessionDays)*day, s.SID)
+	t, err = insert(ctx, tx, t, []int64{}, time.Duration(ages.SessionDays)*day, s)
 	if err != nil {
 		return t, err
 	}
@@ -77,7 +81,7 @@ func (s *Server) startSession(ctx context.Context, c httpapi.Caller, in api.Sess
 		return t, errNeedsKey
 	}
 	err = s.Modify(ctx, c, func(tx *txn.Tx) (err error) {
-		t, err = StartSession(ctx, tx, Session{Issuer: c.PubKey, Name: in.Name})
+		t, err = StartSession(ctx, tx, Session{Issuer: c.PubKey, Name: in.Name, SignInAge: new(time.Duration(0))})
 		return err
 	})
 	return t, err

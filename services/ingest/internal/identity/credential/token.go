@@ -95,7 +95,7 @@ func Issue(ctx context.Context, tx *txn.Tx, t api.Token, ttl time.Duration) (api
 	if count >= MaxPerIssuer {
 		return t, errTooMany
 	}
-	t, err = insert(ctx, tx, t, channels, ttl, "")
+	t, err = insert(ctx, tx, t, channels, ttl, Session{})
 	// Channel IDs are omitted: the log's readers may not know that a private channel exists.
 	tx.Audit(audit.TokenCreated,
 		object(t.ID).Until(t.ExpiresAt).With("scopes", strings.Join(t.Scopes, ",")).With("host", t.Host))

@@ -220,7 +220,7 @@ func StartTurn(ctx context.Context, tx *txn.Tx, agent nostr.PubKey, runner strin
 	if err != nil || len(audience.IDs) == 0 {
 		return t, err
 	}
-	t, err = insert(ctx, tx, t, audience.IDs, api.TurnLease, "")
+	t, err = insert(ctx, tx, t, audience.IDs, api.TurnLease, Session{})
 	t.Channels = audience.Channels // with the thread's own first
 	return t, err
 }
@@ -236,7 +236,7 @@ func ReplaceRunner(ctx context.Context, tx *txn.Tx, agent nostr.PubKey, session 
 	}
 	t := api.Token{Kind: api.RunnerCredential, Name: "runner", Issuer: agent}
 	t.Scopes = []string{api.ScopeAgent}
-	t, err := insert(ctx, tx, t, []int64{}, runnerTTL, "")
+	t, err := insert(ctx, tx, t, []int64{}, runnerTTL, Session{})
 	tx.Audit(audit.TokenCreated, object(t.ID).With("scopes", api.ScopeAgent).With("agent", agent.String()))
 	return t.Secret, err
 }

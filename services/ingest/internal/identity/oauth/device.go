@@ -49,6 +49,7 @@ type deviceArgs struct {
 	Community tenant.ID
 	Code      string
 	Hash      []byte
+	TTL       time.Duration
 }
 
 type approvedRow struct {
@@ -78,8 +79,11 @@ WHERE community_id = @community AND user_code = @code AND ` + isPending)
 
 	sqlIsApproved = stmt.Query[deviceArgs, bool](`SELECT approver IS NOT NULL FROM ingest.device_logins WHERE ` + ofDevice)
 
+	// An approval's signature counts from the start of the login, so that a device gains nothing by waiting.
 	sqlRedeemLogin = stmt.Query[deviceArgs, approvedRow](`
-DELETE FROM ingest.device_logins WHERE ` + ofDevice + ` RETURNING name, approver AS issuer, parent, sealed_key`)
+DELETE FROM ingest.device_logins WHERE ` + ofDevice + `
+RETURNING name, approver AS issuer, parent, sealed_key, true AS approved,
+    now() - (expires_at - @ttl::interval) AS sign_in_age`)
 
 	sqlPruneLogins = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.device_logins WHERE ctid = ANY (ARRAY(
@@ -193,7 +197,7 @@ func (s *Server) redeemDeviceCode(
 ) (out api.OAuthGrant, err error) {
 	prefix, _, _ := strings.Cut(form.Get("device_code"), ".")
 	_, hash := credential.Digest(form.Get("device_code"))
-	device := deviceArgs{Community: c.Community, Code: userCode(prefix), Hash: hash}
+	device := deviceArgs{Community: c.Community, Code: userCode(prefix), Hash: hash, TTL: api.LoginTTL}
 	// Anyone can poll, so that must not take the community lock.
 	var approved bool
 	err = s.DB.Precheck(ctx, c.Community, nostr.PubKey{}, func(r txn.Reader) error {

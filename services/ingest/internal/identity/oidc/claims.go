@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"golang.org/x/oauth2"
@@ -22,6 +23,9 @@ const (
 	maxURLBytes   = 2048
 	maxGroups     = 1000
 )
+
+// maxClockLead is how far a provider's clock can be ahead.
+const maxClockLead = 5 * time.Minute
 
 // claimSet is the decoded JSON of an ID token or a UserInfo response.
 type claimSet map[string]any
@@ -63,6 +67,16 @@ func lowerASCII(s string) string {
 func (set claimSet) flag(name string) bool {
 	value, _ := strconv.ParseBool(fmt.Sprint(set[name])) // anything else is false
 	return value
+}
+
+// authAge returns how long before now the provider authenticated the person, or nil unless auth_time says so. A time
+// in the future, such as one in milliseconds, says nothing. Some providers send a string.
+func (set claimSet) authAge(now time.Time) *time.Duration {
+	seconds, _ := strconv.ParseFloat(fmt.Sprint(set["auth_time"]), 64) // anything else is 0
+	if seconds > 0 && seconds <= float64(now.Add(maxClockLead).Unix()) {
+		return new(max(now.Sub(time.Unix(int64(seconds), 0)), 0))
+	}
+	return nil
 }
 
 // verifiedEmail returns the address if the provider vouches for it. Entra says so with xms_edov.

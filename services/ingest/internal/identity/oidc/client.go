@@ -38,6 +38,9 @@ const (
 	cachedIssuers = 256
 	// retryInterval is how often anonymous requests can make a replica fetch an issuer's document or keys.
 	retryInterval = 5 * time.Second
+	// anyAge is a max_age of ten years, in seconds. It makes nobody sign in again, but many providers send auth_time
+	// only if the request has that parameter.
+	anyAge = "315360000"
 )
 
 // algorithms lists the accepted signatures. HS256 is absent because an owner knows the client secret, and
@@ -237,11 +240,17 @@ func (d *directory) client(ctx context.Context, p account.Provider, secret strin
 // context makes package oauth2 use c's HTTP client.
 func (c *client) context(ctx context.Context) context.Context { return oidc.ClientContext(ctx, c.http) }
 
-// page returns the provider's page for a sign-in.
-func (c *client) page(state, nonce, verifier string) string {
+// page returns the provider's page for a sign-in. again asks the provider to authenticate the person even if it
+// remembers them (OpenID Connect Core, section 3.1.2.1).
+func (c *client) page(state, nonce, verifier string, again bool) string {
 	// Google asks for access_type instead of the offline_access scope. Others ignore it.
 	options := []oauth2.AuthCodeOption{oidc.Nonce(nonce), oauth2.S256ChallengeOption(verifier), oauth2.AccessTypeOffline}
-	if c.PromptConsent {
+	if again {
+		options = append(options, oauth2.SetAuthURLParam("max_age", "0"), oauth2.SetAuthURLParam("prompt", "login"))
+	} else {
+		options = append(options, oauth2.SetAuthURLParam("max_age", anyAge))
+	}
+	if c.PromptConsent { // it replaces prompt=login, which max_age=0 implies, because Entra accepts only one value
 		options = append(options, oauth2.ApprovalForce)
 	}
 	return c.oauth.AuthCodeURL(state, options...)

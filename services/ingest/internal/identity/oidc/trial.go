@@ -81,7 +81,7 @@ func (s *Server) startTrial(ctx context.Context, caller httpapi.Caller, _ api.Em
 	}
 	out.State = api.SignInTestPrefix + base64.RawURLEncoding.EncodeToString(sealed)
 	c.oauth.RedirectURL = t.Redirect
-	out.URL = c.page(out.State, t.Nonce, t.Verifier)
+	out.URL = c.page(out.State, t.Nonce, t.Verifier, false)
 	return out, nil
 }
 
