@@ -122,7 +122,7 @@ func (c *Client) Publish(ctx context.Context, event *nostr.Event) (string, error
 		return "", err
 	}
 	if !ok.OK {
-		return "", &RejectedError{Message: ok.Message}
+		return "", rejection(ok)
 	}
 	return ok.Message, nil
 }

@@ -26,8 +26,11 @@ type Conn struct {
 func Dial(ctx context.Context, cfg Config) (*Conn, error) {
 	httpClient := &http.Client{Transport: cfg.transport()}
 	defer httpClient.CloseIdleConnections()
-	//nolint:bodyclose // websocket.Dial closes the body
-	ws, resp, err := websocket.Dial(ctx, cfg.URL, &websocket.DialOptions{HTTPClient: httpClient, HTTPHeader: cfg.header()})
+	options := &websocket.DialOptions{HTTPClient: httpClient, HTTPHeader: cfg.header()}
+	if cfg.Token != "" { // only Apiary issues credentials, and another relay may refuse an unknown subprotocol
+		options.Subprotocols = []string{wire.CodesProtocol}
+	}
+	ws, resp, err := websocket.Dial(ctx, cfg.URL, options) //nolint:bodyclose // websocket.Dial closes the body
 	if err != nil {
 		if resp == nil || resp.StatusCode == http.StatusSwitchingProtocols {
 			return nil, err

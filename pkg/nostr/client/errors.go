@@ -75,7 +75,7 @@ func RetryAfter(err error) time.Duration {
 // RejectedError is an explicit rejection by the relay: a negative OK, a CLOSED, or an HTTP error
 // with a reason.
 type RejectedError struct {
-	// Code is empty if the relay sent none, as over WebSocket.
+	// Code is empty if the relay sent none, as over a WebSocket without Config.Token.
 	Code errcode.Code
 	// Message is the relay's reason, including any NIP-01 prefix such as "restricted:".
 	Message string
@@ -83,6 +83,11 @@ type RejectedError struct {
 	StatusCode int
 
 	retryAfter string // the Retry-After header
+}
+
+// rejection returns the error in an OK or a CLOSED.
+func rejection(frame wire.RelayFrame) *RejectedError {
+	return &RejectedError{Code: errcode.Code(frame.Code), Message: frame.Message}
 }
 
 // Error returns the relay's reason.
@@ -120,5 +125,5 @@ func authError(ok wire.RelayFrame) error {
 	if ok.OK {
 		return nil
 	}
-	return fmt.Errorf("%w: %w", ErrAuth, &RejectedError{Message: ok.Message})
+	return fmt.Errorf("%w: %w", ErrAuth, rejection(ok))
 }

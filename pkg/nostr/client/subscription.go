@@ -177,7 +177,7 @@ func (s *Subscription) NextFrame(ctx context.Context) (wire.RelayFrame, error) {
 	for {
 		frame, ok, err := s.dequeue()
 		if frame.Label == wire.LabelClosed {
-			s.rejected = &RejectedError{Message: frame.Message}
+			s.rejected = rejection(frame)
 		}
 		if frame.Label == wire.LabelCursor {
 			s.Cursor = frame.Cursor

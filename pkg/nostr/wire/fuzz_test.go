@@ -108,7 +108,7 @@ func FuzzDecodeRelay(f *testing.F) {
 	for _, s := range []string{
 		`["EVENT","s",` + eventJSON(nil) + `]`, `["OK","` + hexID + `",true,""]`, `["EOSE","s"]`,
 		`["EOSE","s",["x",{},"more"]]`,
-		`["CLOSED","s","error: \u00e9"]`,
+		`["CLOSED","s","error: \u00e9"]`, `["CLOSED","s","","banned"]`,
 		`["NOTICE","x"]`, `["AUTH","challenge"]`, `["COUNT","s",{"approximate":true,"count":3,"hll":"00"}]`,
 		`["COUNT","s",{"count":1,"count":2}]`, `["CURSOR","s","c"]`,
 	} {
@@ -131,12 +131,12 @@ func FuzzDecodeRelay(f *testing.F) {
 			require.Equal(t, got.EventID.String(), unmarshal[string](t, elements[1]))
 			require.Equal(t, got.OK, unmarshal[bool](t, elements[2]))
 			require.Equal(t, got.Message, unmarshal[string](t, elements[3]))
-			again = wire.AppendOK(nil, got.EventID, got.OK, got.Message)
+			again = wire.WithCode(wire.AppendOK(nil, got.EventID, got.OK, got.Message), got.Code)
 		case wire.LabelEOSE:
 			again = wire.AppendEOSEHint(nil, got.SubID, got.Hint)
 		case wire.LabelClosed:
 			require.Equal(t, got.Message, unmarshal[string](t, elements[2]))
-			again = wire.AppendClosed(nil, got.SubID, got.Message)
+			again = wire.WithCode(wire.AppendClosed(nil, got.SubID, got.Message), got.Code)
 		case wire.LabelCursor:
 			again = wire.AppendCursor(nil, got.SubID, got.Cursor)
 		case wire.LabelNotice:

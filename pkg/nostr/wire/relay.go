@@ -21,6 +21,8 @@ type RelayFrame struct {
 	OK bool
 	// Message is the text of OK, CLOSED, NOTICE and NEG-ERR, and the challenge of AUTH.
 	Message string
+	// Code is the error code that ends an OK or a CLOSED under [CodesProtocol].
+	Code string
 	// Hint is the last known hint in an EOSE, if any.
 	Hint Hint
 	// Count is the number in COUNT.
@@ -69,11 +71,11 @@ func (d *relayDecoder) decode() bool {
 	case LabelEvent:
 		ok = d.next() && d.subID() && d.next() && d.event()
 	case LabelOK:
-		ok = d.next() && d.hex(d.f.EventID[:], "event id") && d.next() && d.verdict() && d.next() && d.message()
+		ok = d.next() && d.hex(d.f.EventID[:], "event id") && d.next() && d.verdict() && d.next() && d.reason()
 	case LabelEOSE:
 		ok = d.next() && d.subID() && (d.peek() != ',' || d.next() && d.array(d.hint))
 	case LabelClosed:
-		ok = d.next() && d.subID() && d.next() && d.message()
+		ok = d.next() && d.subID() && d.next() && d.reason()
 	case LabelNotice, LabelAuth:
 		ok = d.next() && d.message()
 	case LabelCount:
@@ -109,13 +111,20 @@ func (d *relayDecoder) verdict() bool {
 	return ok
 }
 
-func (d *relayDecoder) message() bool {
+// reason consumes a message, and the code that may follow it.
+func (d *relayDecoder) reason() bool {
+	return d.message() && (d.peek() != ',' || d.next() && d.stringInto(&d.r.Code))
+}
+
+func (d *relayDecoder) message() bool { return d.stringInto(&d.r.Message) }
+
+func (d *relayDecoder) stringInto(value *string) bool {
 	if d.peek() != '"' {
 		return d.fail("a message must be a string")
 	}
 	t, ok := d.str()
 	if ok {
-		d.r.Message = string(d.bytes(t))
+		*value = string(d.bytes(t))
 	}
 	return ok
 }

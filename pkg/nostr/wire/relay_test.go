@@ -62,6 +62,10 @@ func TestDecodeRelay_RoundTrip(t *testing.T) {
 			{wire.AppendEOSE(nil, sub), wire.RelayFrame{Label: wire.LabelEOSE, SubID: sub}},
 			{wire.AppendEOSEHint(nil, sub, "more"), wire.RelayFrame{Label: wire.LabelEOSE, SubID: sub, Hint: wire.HintMore}},
 			{wire.AppendEOSEHint(nil, sub, "unknown"), wire.RelayFrame{Label: wire.LabelEOSE, SubID: sub}},
+			{
+				wire.WithCode(wire.AppendClosed(nil, sub, msg), "banned"),
+				wire.RelayFrame{Label: wire.LabelClosed, SubID: sub, Message: msg, Code: "banned"},
+			},
 			{wire.AppendClosed(nil, sub, msg), wire.RelayFrame{Label: wire.LabelClosed, SubID: sub, Message: msg}},
 			{wire.AppendNotice(nil, msg), wire.RelayFrame{Label: wire.LabelNotice, Message: msg}},
 			{wire.AppendAuth(nil, msg), wire.RelayFrame{Label: wire.LabelAuth, Message: msg}},

@@ -644,7 +644,7 @@ paths:
       operationId: ApproveLogin
       tags: [session]
       summary: Lets the device act as the caller
-      description: 'The device''s session expires no later than the caller''s session, and cannot approve other logins. Caller: member. Maximum body: 1 KiB.'
+      description: 'The device''s session expires no later than the caller''s session, has the caller''s time of sign-in, and cannot approve other logins. It never exports a key or deletes an account. Caller: member. Maximum body: 1 KiB.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: code, in: path, required: true, schema: {type: string}}]
       requestBody:
@@ -5675,6 +5675,10 @@ components:
         link:
           type: boolean
           description: link makes the signing key the person's own. Otherwise it is a one-time key, and the relay keeps the person's key in escrow.
+        again:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: again is the key of a person who signs in again. The provider is asked to authenticate them even if it remembers them, and an account with another key is refused. The result is a new session. The client then registers its push device with that one, and calls EndSession with the old one.
       type: object
       description: SignInStart begins a sign-in.
     SignInStarted:

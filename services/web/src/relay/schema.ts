@@ -714,7 +714,7 @@ export interface paths {
         get: operations["GetLogin"];
         /**
          * Lets the device act as the caller
-         * @description The device's session expires no later than the caller's session, and cannot approve other logins. Caller: member. Maximum body: 1 KiB.
+         * @description The device's session expires no later than the caller's session, has the caller's time of sign-in, and cannot approve other logins. It never exports a key or deletes an account. Caller: member. Maximum body: 1 KiB.
          */
         put: operations["ApproveLogin"];
         post?: never;
@@ -5297,6 +5297,8 @@ export interface components {
         SignInStart: {
             /** @description link makes the signing key the person's own. Otherwise it is a one-time key, and the relay keeps the person's key in escrow. */
             link?: boolean;
+            /** @description again is the key of a person who signs in again. The provider is asked to authenticate them even if it remembers them, and an account with another key is refused. The result is a new session. The client then registers its push device with that one, and calls EndSession with the old one. */
+            again?: string;
         };
         /** @description SignInStarted is the response to [SignInStart]. It is valid for ten minutes. */
         SignInStarted: {

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 )
 
@@ -55,6 +56,10 @@ func TestOpError_ExplainsNetworkErrors(t *testing.T) {
 		{
 			&net.OpError{Err: &net.DNSError{Name: "team.example", IsNotFound: true}},
 			"host team.example not found; use --connect HOST:PORT if it is not in DNS yet",
+		},
+		{
+			&client.RejectedError{Code: errcode.RecentSignInRequired, Message: "too old"},
+			`too old; run apiary login and choose "Sign in again and approve" on its page`,
 		},
 		{errors.New("other"), "other"},
 	} {

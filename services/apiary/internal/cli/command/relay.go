@@ -97,7 +97,7 @@ func responded(err error) bool {
 // remedies says what helps at a terminal after a refusal. A plain approval cannot make a session recent.
 var remedies = map[errcode.Code]string{
 	errcode.CredentialEnded:      "run apiary login",
-	errcode.RecentSignInRequired: `run apiary login and choose "Sign in again and approve", or use --key`,
+	errcode.RecentSignInRequired: `run apiary login and choose "Sign in again and approve" on its page`,
 }
 
 // opError is a failed operation. Its message is written for a user at a terminal.

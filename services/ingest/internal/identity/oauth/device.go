@@ -49,7 +49,11 @@ type deviceArgs struct {
 	Community tenant.ID
 	Code      string
 	Hash      []byte
-	TTL       time.Duration
+}
+
+type redeemLoginArgs struct {
+	deviceArgs
+	TTL time.Duration
 }
 
 type approvedRow struct {
@@ -80,7 +84,7 @@ WHERE community_id = @community AND user_code = @code AND ` + isPending)
 	sqlIsApproved = stmt.Query[deviceArgs, bool](`SELECT approver IS NOT NULL FROM ingest.device_logins WHERE ` + ofDevice)
 
 	// An approval's signature counts from the start of the login, so that a device gains nothing by waiting.
-	sqlRedeemLogin = stmt.Query[deviceArgs, approvedRow](`
+	sqlRedeemLogin = stmt.Query[redeemLoginArgs, approvedRow](`
 DELETE FROM ingest.device_logins WHERE ` + ofDevice + `
 RETURNING name, approver AS issuer, parent, sealed_key, true AS approved,
     now() - (expires_at - @ttl::interval) AS sign_in_age`)
@@ -197,7 +201,7 @@ func (s *Server) redeemDeviceCode(
 ) (out api.OAuthGrant, err error) {
 	prefix, _, _ := strings.Cut(form.Get("device_code"), ".")
 	_, hash := credential.Digest(form.Get("device_code"))
-	device := deviceArgs{Community: c.Community, Code: userCode(prefix), Hash: hash, TTL: api.LoginTTL}
+	device := deviceArgs{Community: c.Community, Code: userCode(prefix), Hash: hash}
 	// Anyone can poll, so that must not take the community lock.
 	var approved bool
 	err = s.DB.Precheck(ctx, c.Community, nostr.PubKey{}, func(r txn.Reader) error {
@@ -220,7 +224,7 @@ func (s *Server) redeemDeviceCode(
 
 // redeem replaces an approved login with a session.
 func redeem(ctx context.Context, tx *txn.Tx, device deviceArgs) (out api.OAuthGrant, err error) {
-	approved, err := sqlRedeemLogin(device).One(ctx, tx.Conn)
+	approved, err := sqlRedeemLogin(redeemLoginArgs{deviceArgs: device, TTL: api.LoginTTL}).One(ctx, tx.Conn)
 	if err != nil {
 		return out, err
 	}

@@ -5,12 +5,25 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 )
+
+func TestAuthAge_TrustsOnlyAPastTime(t *testing.T) {
+	for claim, want := range map[string]*time.Duration{
+		`1799999940`: new(time.Minute), `1799999940.5`: new(time.Minute), `"1799999940"`: new(time.Minute),
+		`1800000060`: new(time.Duration(0)), `1800003600`: nil, `1700000000000`: nil, `1e300`: nil,
+		`0`: nil, `-1`: nil, `null`: nil, `true`: nil, `"NaN"`: nil, `"now"`: nil, `[1799999940]`: nil,
+	} {
+		var set claimSet
+		require.NoError(t, json.Unmarshal([]byte(`{"auth_time":`+claim+`}`), &set))
+		require.Equal(t, want, set.authAge(time.Unix(1800000000, 0)), claim)
+	}
+}
 
 func TestValues_ReadsEveryShape(t *testing.T) {
 	var set claimSet
