@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -70,10 +69,18 @@ func (p *Peers) chooseLocked() (live []Peer) {
 			})
 		}
 		if q.isAvailable() && q.condition == best || time.Now().Before(q.demoteAt) {
-			live = append(live, Peer{Name: q.name, Conn: q.conn, Waits: &q.waits, condition: q.condition})
+			live = append(live, q.snapshot())
 		}
 	}
+	if len(live) == 0 && p.fallback != nil && p.fallback.isAvailable() {
+		live = append(live, p.fallback.snapshot())
+	}
 	return live
+}
+
+// snapshot requires Peers.mu.
+func (q *peer) snapshot() Peer {
+	return Peer{Name: q.name, Conn: q.conn, Waits: &q.waits, condition: q.condition}
 }
 
 // CanWork reports whether a live replica has all that it cannot work without.
@@ -86,6 +93,9 @@ func (p *Peers) CanWork() bool {
 func (p *Peers) Check(ctx context.Context) error {
 	p.mu.Lock()
 	peers := slices.Collect(maps.Values(p.peers))
+	if _, isLive := p.Get(p.cfg.Fallback); isLive && p.fallback != nil {
+		peers = append(peers, p.fallback)
+	}
 	p.mu.Unlock()
 	if len(peers) == 0 {
 		return fmt.Errorf("no replica found; check --%s.targets and DNS", p.deps.Service)
@@ -115,10 +125,7 @@ func (p *Peers) Check(ctx context.Context) error {
 
 func (q *peer) ping(ctx context.Context) error {
 	reads := q.link.reads.Load()
-	resp, err := q.health.Check(ctx, &healthpb.HealthCheckRequest{})
-	if err == nil && conditionOf(resp) == lifecycle.Unavailable {
-		err = errors.New("starting or draining")
-	}
+	err := q.checkServing(ctx)
 	_, isLive := q.owner.Get(q.name)
 	isSlow := isLive && status.Code(err) == codes.DeadlineExceeded && q.link.reads.Load() != reads
 	if err != nil && !isSlow {

@@ -218,6 +218,7 @@ func (p *Peers) RoundTrip(req *http.Request) (*http.Response, error) {
 	var tried []string
 	var lastErr error
 	for ctx.Err() == nil && (replayable || !connected.Load()) {
+		p.awaitFallback(ctx)
 		peer, ok := p.Pick(tried...)
 		if !ok {
 			break

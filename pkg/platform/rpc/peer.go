@@ -52,6 +52,8 @@ type peer struct {
 	waits   WaitMeter
 	// silence is the number of consecutive ping intervals in which nothing has arrived.
 	silence atomic.Int64
+	// redial replaces the transport, and lets its calls finish. Only the fallback has it.
+	redial func()
 
 	ctx    context.Context // canceled when the peer is removed
 	cancel context.CancelFunc
@@ -61,11 +63,11 @@ type peer struct {
 	retiring  *time.Timer // set while the address is missing from DNS
 }
 
-func newPeer(ctx context.Context, name string, owner *Peers) (*peer, error) {
+func newPeer(ctx context.Context, name string, owner *Peers, extra ...grpc.DialOption) (*peer, error) {
 	l := &link{deps: owner.deps, timeout: connectTimeout}
 	ws := &waiters{total: &owner.calls, active: map[*waiter]struct{}{}}
-	conn, err := dial(name, owner.deps, l,
-		grpc.WithChainUnaryInterceptor(ws.interceptUnary), grpc.WithChainStreamInterceptor(ws.interceptStream))
+	conn, err := dial(name, owner.deps, l, append(extra,
+		grpc.WithChainUnaryInterceptor(ws.interceptUnary), grpc.WithChainStreamInterceptor(ws.interceptStream))...)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +102,11 @@ func (q *peer) run() {
 	}()
 	for q.connect() {
 		q.waits.reset()
-		q.owner.setCondition(q, lifecycle.Unavailable, q.supervise().Error())
+		err := q.supervise()
+		q.owner.setCondition(q, lifecycle.Unavailable, err.Error())
+		if errors.Is(err, errNotServing) {
+			q.redial()
+		}
 		if !lifecycle.Sleep(q.ctx, healthRetryDelay) {
 			return
 		}
@@ -152,8 +158,14 @@ func (q *peer) supervise() error {
 	return context.Cause(ctx)
 }
 
-// watchHealth applies the status that the replica reports, until the stream fails.
+// watchHealth applies the status that the replica reports, until the stream fails. The fallback does not wait
+// for a replica to serve again, and returns errNotServing.
 func (q *peer) watchHealth(ctx context.Context) error {
+	if q.redial != nil {
+		if err := q.checkServing(ctx); err != nil {
+			return err
+		}
+	}
 	stream, err := q.health.Watch(ctx, &healthpb.HealthCheckRequest{})
 	if err == nil && q.owner.deps.TrustRetirements {
 		header, _ := stream.Header() // Recv reports a failure
@@ -161,7 +173,12 @@ func (q *peer) watchHealth(ctx context.Context) error {
 	}
 	for err == nil {
 		var resp *healthpb.HealthCheckResponse
-		if resp, err = stream.Recv(); err == nil {
+		resp, err = stream.Recv()
+		switch {
+		case err != nil:
+		case q.redial != nil && conditionOf(resp) == lifecycle.Unavailable:
+			return errNotServing
+		default:
 			q.owner.setCondition(q, conditionOf(resp), "health watch")
 		}
 	}

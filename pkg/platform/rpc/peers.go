@@ -20,7 +20,8 @@ import (
 // PeersConfig configures discovery and health checking for a service's replicas. Zero durations
 // select the defaults.
 type PeersConfig struct {
-	Targets []string `help:"Replica addresses: HOST:PORT, unix:///PATH, or dns:///NAME:PORT to use every address of a DNS name." placeholder:"TARGET"`
+	Targets  []string `help:"Replica addresses: HOST:PORT, unix:///PATH, or dns:///NAME:PORT to use every address of a DNS name." placeholder:"TARGET"`
+	Fallback string   `help:"Stable HOST:PORT that leads to any ready replica, such as a Kubernetes Service. It is used while no replica in the targets is live." placeholder:"TARGET" advanced:""`
 
 	// PingInterval is how long a connection may be quiet before the replica is pinged.
 	PingInterval time.Duration `default:"250ms" group:"internal"`
@@ -73,6 +74,8 @@ type Peer struct {
 //     no pending work gets five seconds more; see [WaitsWhile].
 //   - A draining replica is removed, but its connection keeps working. So is a replica that has been in a
 //     worse condition than another for two seconds.
+//   - While no replica is live, the fallback stands in as the only one. It is never the other replica that
+//     shortens the wait for a silent one, because it may lead to the same process.
 //
 // Peers is a lifecycle.Service and is safe for concurrent use. Run must be called only once.
 type Peers struct {
@@ -89,10 +92,12 @@ type Peers struct {
 
 	mu          sync.Mutex
 	peers       map[string]*peer // guarded by mu
+	fallback    *peer            // guarded by mu; nil unless it is configured
+	changedAt   time.Time        // guarded by mu; when the live set last changed
 	subscribers []chan struct{}  // guarded by mu
 }
 
-// Validate checks the number and syntax of the targets.
+// Validate checks the number and syntax of the targets, and the syntax of the fallback.
 func (c *PeersConfig) Validate() error {
 	if n := len(c.Targets); n == 0 || n > maxPeers {
 		return fmt.Errorf("%w list: %d targets, want 1 to %d", ErrTarget, n, maxPeers)
@@ -101,6 +106,9 @@ func (c *PeersConfig) Validate() error {
 	for _, t := range c.Targets {
 		_, err := parseTarget(t)
 		errs = append(errs, err)
+	}
+	if c.Fallback != "" && (checkTarget(c.Fallback) != nil || strings.HasPrefix(c.Fallback, schemeDNS)) {
+		errs = append(errs, fmt.Errorf("%w %q: the fallback must be one address, as HOST:PORT", ErrTarget, c.Fallback))
 	}
 	return errors.Join(errs...)
 }
@@ -210,6 +218,16 @@ func (p *Peers) Run(ctx context.Context, ready func()) error {
 	defer cancel()
 	if err := p.apply(ctx, &wg, p.static()); err != nil {
 		return err
+	}
+	if p.cfg.Fallback != "" {
+		q, err := newFallback(ctx, p)
+		if err != nil {
+			return err
+		}
+		p.mu.Lock()
+		p.fallback = q
+		p.mu.Unlock()
+		wg.Go(q.run)
 	}
 	if ready != nil {
 		ready()
@@ -331,6 +349,7 @@ func (p *Peers) publishLocked() {
 		return
 	}
 	p.live.Store(&live)
+	p.changedAt = time.Now()
 	for _, ch := range p.subscribers {
 		select {
 		case ch <- struct{}{}:
