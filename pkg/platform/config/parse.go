@@ -170,6 +170,7 @@ func load(name string, cfg any, args []string, opts Options) (*Loaded, error) {
 			l.resolver.sources[p.Flag] = Source{Kind: FromFlag, Name: "--" + p.Flag.Name}
 		}
 	}
+	l.resolver.recordFiles()
 	return l, nil
 }
 

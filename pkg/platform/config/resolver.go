@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -101,11 +102,11 @@ func (r *resolver) lookup(f *kong.Flag) (value any, from Source, err error) {
 		case set:
 			return nil, from, fmt.Errorf("both %s and %s are set", name, name+fileSuffix)
 		default:
-			b, err := r.read(path)
+			secret, err := readSecret(r.readRaw, path)
 			if err != nil {
 				return nil, from, fmt.Errorf("%s: %w", name+fileSuffix, err)
 			}
-			return strings.TrimRight(string(b), "\r\n"), Source{FromEnv, name + fileSuffix}, nil
+			return secret, Source{FromEnv, name + fileSuffix}, nil
 		}
 		if set {
 			return value, Source{FromEnv, name}, nil
@@ -121,8 +122,27 @@ func isSecret(f *kong.Flag) bool {
 	return f.Target.Type() == reflect.TypeFor[Secret]() || f.Tag.Has("secret")
 }
 
-func (r *resolver) read(path string) ([]byte, error) {
-	b, err := r.readRaw(path)
+// recordFiles tells each Secret that came from a regular file where to read it again.
+func (r *resolver) recordFiles() {
+	for f, source := range r.sources {
+		secret, ok := f.Target.Addr().Interface().(*Secret)
+		if !ok || source.Kind != FromEnv || slices.Contains(r.envs[f], source.Name) {
+			continue
+		}
+		path := r.environ[source.Name]
+		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+			secret.file = path
+		}
+	}
+}
+
+func readSecret(readRaw func(string) ([]byte, error), path string) (string, error) {
+	b, err := read(readRaw, path)
+	return strings.TrimRight(string(b), "\r\n"), err
+}
+
+func read(readRaw func(string) ([]byte, error), path string) ([]byte, error) {
+	b, err := readRaw(path)
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +169,7 @@ func (r *resolver) readFile(args []string) error {
 	if r.fileName == "" {
 		return nil
 	}
-	b, err := r.read(r.fileName)
+	b, err := read(r.readRaw, r.fileName)
 	if err != nil {
 		return fmt.Errorf("read configuration file: %w", err)
 	}

@@ -1,18 +1,33 @@
 package config
 
-import "log/slog"
+import (
+	"log/slog"
+	"os"
+)
 
 const redacted = "redacted"
 
 // Secret is a string that prints, logs and marshals as "redacted" unless it is empty. The zero
 // value is empty.
-type Secret struct{ value string }
+type Secret struct {
+	value string
+	file  string // the path in <VARIABLE>_FILE, if that set the value
+}
 
 // NewSecret wraps s.
-func NewSecret(s string) Secret { return Secret{s} }
+func NewSecret(s string) Secret { return Secret{value: s} }
 
 // Reveal returns the plaintext.
 func (s Secret) Reveal() string { return s.value }
+
+// Reread returns the present contents of the file that the secret came from. It returns the same as
+// Reveal if there is no such file, or if that is a pipe or a device, which can be read only once.
+func (s Secret) Reread() (string, error) {
+	if s.file == "" {
+		return s.value, nil
+	}
+	return readSecret(os.ReadFile, s.file)
+}
 
 // IsSet reports whether the secret is not empty.
 func (s Secret) IsSet() bool { return s.value != "" }
@@ -36,6 +51,6 @@ func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // UnmarshalText stores b as the plaintext.
 func (s *Secret) UnmarshalText(b []byte) error {
-	s.value = string(b)
+	*s = NewSecret(string(b))
 	return nil
 }

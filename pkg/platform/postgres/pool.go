@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -91,6 +92,8 @@ type PoolOptions struct {
 	// Admit, if set, is called with each connection that the pool is about to hand out. If it
 	// fails, the caller gets the error instead of the connection.
 	Admit func(context.Context, *pgx.Conn) error
+	// Log, if set, reports changes of the file that the URL came from.
+	Log *slog.Logger
 	// TracerProvider, if set, records a span for each statement.
 	TracerProvider trace.TracerProvider
 	// MeterProvider, if set, exports connection and wait metrics.
@@ -99,7 +102,7 @@ type PoolOptions struct {
 
 // NewPool returns a pool without waiting for the server. Statements fail until a primary is
 // reachable; standbys are skipped. Writable pools override synchronous_commit = off so that commits
-// are durable. The caller must close the pool.
+// are durable. Each new connection has the URL's current [Login]. The caller must close the pool.
 //
 // A call fails if the server is silent for five seconds longer than the statement timeout, and at
 // once while the server is known to be stalled. IsUnavailable reports true for both.
@@ -117,6 +120,7 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 	if err != nil {
 		return nil, err
 	}
+	pc.BeforeConnect = NewLogin(cfg.URL, opts.Log).BeforeConnect
 	pc.MaxConns = cfg.MaxConns
 	pc.MaxConnIdleTime = cfg.MaxIdleTime
 	// The check closes idle connections, but also reverses the order in which the pool offers the others. More
@@ -127,7 +131,7 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 	pc.ConnConfig.ConnectTimeout = cfg.ConnectTimeout
 	pc.ConnConfig.OnNotice = failUnreplicatedCommit
 	if cfg.StatementTimeout > 0 {
-		guardConnections(pc.ConnConfig, cfg.StatementTimeout+responseGrace)
+		guardConnections(pc, cfg.StatementTimeout+responseGrace)
 	}
 	setUp := pc.AfterConnect
 	pc.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
@@ -179,15 +183,11 @@ func isStaleReadOnly(conn *pgconn.PgConn) bool {
 	return conn.ParameterStatus("default_transaction_read_only") == "on" && time.Since(opened) > readOnlyLifetime
 }
 
-// guardConnections makes cfg dial through a stall.Guard. The probe connects like the pool does,
+// guardConnections makes pc dial through a stall.Guard. The probe connects like the pool does,
 // which includes a query, so it also sees through a pooler.
-func guardConnections(cfg *pgx.ConnConfig, timeout time.Duration) {
-	unguarded := cfg.Config.Copy()
-	cfg.DialFunc = stall.NewGuard(cfg.DialFunc, timeout, func(ctx context.Context) error {
-		conn, err := pgconn.ConnectConfig(ctx, unguarded)
-		if err != nil {
-			return err
-		}
-		return conn.Close(ctx)
+func guardConnections(pc *pgxpool.Config, timeout time.Duration) {
+	unguarded := pc.Copy()
+	pc.ConnConfig.DialFunc = stall.NewGuard(pc.ConnConfig.DialFunc, timeout, func(ctx context.Context) error {
+		return Probe(ctx, unguarded)
 	}).Dial
 }

@@ -53,7 +53,7 @@ func (c *Connector) Open(ctx context.Context, db boot.Database, deps rpc.Deps) (
 	var err error
 	pool.Pool, err = postgres.NewPool(ctx, cfg, postgres.PoolOptions{
 		OnStorageError: pool.storageError.Set, AfterConnect: pool.checkSchema, Admit: pool.admit,
-		ReadOnly: db.ReadOnly, TracerProvider: deps.TracerProvider, MeterProvider: deps.MeterProvider,
+		ReadOnly: db.ReadOnly, Log: deps.Log, TracerProvider: deps.TracerProvider, MeterProvider: deps.MeterProvider,
 	})
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func OpenStandby(env *boot.Env, url config.Secret) (standby *pgxpool.Pool, err e
 		cfg := pool.cfg
 		cfg.URL = url
 		standby, err = postgres.NewPool(context.Background(), cfg, postgres.PoolOptions{
-			ReadOnly: true, Standby: true, TracerProvider: env.TracerProvider,
+			ReadOnly: true, Standby: true, Log: env.Log, TracerProvider: env.TracerProvider,
 		})
 		pool.standby = standby
 	}
@@ -177,10 +177,7 @@ func (p *checkedPool) Reach(ctx context.Context) error {
 		return p.Pool.Ping(ctx)
 	}
 	// Both an overload and a silent server exhaust the pool. Only a new connection tells them apart.
-	conn, err := pgconn.ConnectConfig(ctx, &p.Config().ConnConfig.Config)
-	if err == nil {
-		return conn.Close(ctx)
-	}
+	err := postgres.Probe(ctx, p.Config())
 	if _, responded := errors.AsType[*pgconn.PgError](err); responded { // for example, "too many clients"
 		return nil
 	}

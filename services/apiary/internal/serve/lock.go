@@ -58,9 +58,9 @@ func (e *lockedError) Error() string {
 // database. Each all-in-one embeds its own NATS server, so clients of one would miss live events
 // from another. Not safe for concurrent use.
 type instanceLock struct {
-	url  config.Secret
-	log  *slog.Logger
-	conn *pgx.Conn
+	login *postgres.Login
+	log   *slog.Logger
+	conn  *pgx.Conn
 	// session is the backend that most recently held the lock.
 	session session
 }
@@ -68,7 +68,7 @@ type instanceLock struct {
 // acquireInstanceLock locks the database at url. It returns a *lockedError if the lock is still
 // taken after lockWait.
 func acquireInstanceLock(ctx context.Context, url config.Secret, log *slog.Logger) (*instanceLock, error) {
-	l := &instanceLock{url: url, log: log}
+	l := &instanceLock{login: postgres.NewLogin(url, nil), log: log}
 	for deadline := time.Now().Add(lockWait); ; {
 		err := l.try(ctx)
 		var locked *lockedError
@@ -93,7 +93,7 @@ func (l *instanceLock) try(ctx context.Context) error {
 		Name: fmt.Sprintf("%s%d on %.40s", appNamePrefix, os.Getpid(), host), Unlimited: true, HoldsLocks: true,
 		// If this machine disappears, Postgres releases the lock within 30 seconds.
 		Settings: postgres.Settings{"tcp_keepalives_idle": "10", "tcp_keepalives_interval": "5", "tcp_keepalives_count": "3"},
-	}.Connect(ctx, l.url.Reveal())
+	}.Connect(ctx, l.login.URL(ctx))
 	if err != nil {
 		return err
 	}
@@ -202,7 +202,7 @@ func (l *instanceLock) reacquire(ctx context.Context) error {
 func (l *instanceLock) terminate(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lockQueryTimeout)
 	defer cancel()
-	conn, err := postgres.Session{Name: "apiary"}.Connect(ctx, l.url.Reveal())
+	conn, err := postgres.Session{Name: "apiary"}.Connect(ctx, l.login.URL(ctx))
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,8 @@ package serve
 import (
 	"context"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strconv"
 	"testing"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -126,4 +129,19 @@ func TestInstanceLock_WatchFailsAfterTakeover(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, <-waiting)
 	require.ErrorAs(t, <-ended, new(*lockedError))
+}
+
+func TestInstanceLock_LogsInAsTheFilesCurrentUser(t *testing.T) {
+	url := pgtest.Empty(t)
+	path := filepath.Join(t.TempDir(), "url")
+	require.NoError(t, os.WriteFile(path, []byte(url), 0o600))
+	var cfg postgres.Config
+	_, err := config.Parse("test", &cfg, nil, config.Options{Environ: []string{"DATABASE_URL_FILE=" + path}})
+	require.NoError(t, err)
+	lock, err := acquireInstanceLock(t.Context(), cfg.URL, slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
+
+	require.NoError(t, os.WriteFile(path, []byte("postgres://rotated:secret@db/apiary"), 0o600))
+	require.ErrorContains(t, lock.try(t.Context()), `role "rotated" does not exist`)
+	require.NoError(t, lock.close(t.Context()))
 }

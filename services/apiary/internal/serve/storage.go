@@ -15,6 +15,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/platform/datadir"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 )
 
@@ -46,11 +47,12 @@ func (p *process) serveStorage(ctx context.Context) (stop func(), err error) {
 	services := &p.cfg.Services
 	s3 := services.Media.S3
 	storage := Storage{
-		PostgresURL: p.cfg.Postgres.URL.Reveal(), Bucket: s3.Bucket, Endpoint: s3.Endpoint, Region: s3.Region,
+		Bucket: s3.Bucket, Endpoint: s3.Endpoint, Region: s3.Region,
 		AccessKey: s3.AccessKey.Reveal(), SecretKey: s3.SecretKey.Reveal(),
 		RelayKey: services.Ingest.RelayKey.Reveal(), AuditKey: services.Audit.SigningKey.Reveal(),
 		EscrowSecret: services.Ingest.EscrowSecret.Reveal(),
 	}
+	login := postgres.NewLogin(p.cfg.Postgres.URL, nil)
 	path := storageSocket(p.sockets[Ingest])
 	_ = os.Remove(path) // a killed server leaves its socket behind
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "unix", path)
@@ -68,6 +70,7 @@ func (p *process) serveStorage(ctx context.Context) (stop func(), err error) {
 				_ = lifecycle.Sleep(context.WithoutCancel(ctx), time.Second) // only stop closes the listener
 				continue
 			}
+			storage.PostgresURL = login.URL(ctx)
 			_ = conn.SetDeadline(time.Now().Add(storageTimeout))
 			_ = json.NewEncoder(conn).Encode(storage) //nolint:gosec // only the server's own user can connect
 			_ = conn.Close()

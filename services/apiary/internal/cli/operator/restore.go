@@ -139,7 +139,7 @@ func (c *Restore) restore(ctx context.Context, env command.Env, archive *backup.
 		return err
 	}
 	dir := c.KeysDir
-	if dir == "" && storage.url == "" {
+	if dir == "" && !storage.url.IsSet() {
 		dir = storage.dir
 	}
 	// This comes first, so that the operator can still cancel.

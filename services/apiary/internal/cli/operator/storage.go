@@ -57,7 +57,7 @@ func (h *hostname) UnmarshalText(text []byte) error {
 type storage struct {
 	dir string
 	// url is empty for the database in dir.
-	url string
+	url config.Secret
 	s3  objstore.Config
 	// keys holds the secret keys by name. The caller must compare them with the database.
 	keys         map[string]string
@@ -88,7 +88,7 @@ func (f *StorageFlags) resolve(ctx context.Context) (*storage, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &storage{dir: dir, url: f.URL.Reveal(), s3: f.S3, keys: f.givenKeys(), allowDamaged: f.AllowDamaged}
+	s := &storage{dir: dir, url: f.URL, s3: f.S3, keys: f.givenKeys(), allowDamaged: f.AllowDamaged}
 	if !f.hasDataDir() {
 		return s, nil
 	}
@@ -104,7 +104,7 @@ func (f *StorageFlags) resolve(ctx context.Context) (*storage, error) {
 
 // inherit takes the settings that s lacks from a running server.
 func (s *storage) inherit(server *serve.Storage) {
-	s.url = cmp.Or(s.url, server.PostgresURL)
+	s.url = cmp.Or(s.url, config.NewSecret(server.PostgresURL))
 	if s.s3.Bucket == "" {
 		s.s3 = objstore.Config{
 			Bucket: server.Bucket, Endpoint: server.Endpoint, Region: server.Region,
@@ -153,6 +153,7 @@ func (s *storage) with(ctx context.Context, env command.Env, create bool, do fun
 		}
 		cfg.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe // works through any pooler
 		cfg.MaxConns = 2
+		cfg.BeforeConnect = postgres.NewLogin(s.url, nil).BeforeConnect
 		db, err := pgxpool.NewWithConfig(ctx, cfg)
 		if err != nil {
 			return err
@@ -177,8 +178,8 @@ func (s *storage) with(ctx context.Context, env command.Env, create bool, do fun
 		}
 		return do(relay)
 	}
-	if s.url != "" {
-		return connect(s.url)
+	if s.url.IsSet() {
+		return connect(s.url.Reveal())
 	}
 	if err := serve.CheckLocalDatabase(s.dir); err != nil {
 		return err
