@@ -18,6 +18,8 @@ image:
   tags: {}
   # -- Digests by component name, such as gateway: sha256:HEX. A digest takes precedence over the tag.
   digests: {}
+  # -- Whole image references by component name, which replace the values above. One without a registry is never pulled.
+  references: {}
   # -- Image pull policy.
   pullPolicy: IfNotPresent
   # -- Names of image pull Secrets.
@@ -104,6 +106,9 @@ escrowSecret:
 defaults:
   # -- Number of pods. Ignored when autoscaling is enabled.
   replicas: 2
+  # -- Time that a rollout waits after each new pod of an internal service, in seconds. Callers of version 0.8.0
+  # find pods only through DNS, which many clusters cache for 30 seconds.
+  minReadySeconds: 15
   autoscaling:
     # -- Create a HorizontalPodAutoscaler, or a ScaledObject with keda.enabled.
     enabled: false

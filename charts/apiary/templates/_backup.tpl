@@ -16,6 +16,9 @@ Secret with the age key. Both have the labels of the backup, so that the same ne
 {{- $jobs := deepCopy $v.jobs }}
 {{- include "apiary.outgoing" (dict "root" .root "settings" $jobs) }}
 {{- include "apiary.postgresTLS" (dict "root" .root "settings" $jobs) }}
+{{- $secret := $separateSecret | ternary $v.postgres.migration.existingSecret (include "apiary.postgresSecret" .root) }}
+{{- $key := $separateSecret | ternary $v.postgres.migration.urlKey (include "apiary.postgresKey" .root) }}
+{{- include "apiary.postgresLogin" (dict "settings" $jobs "variable" "DATABASE_URL" "secret" $secret "key" $key) }}
 {{- if not $s3.bucket }}
 {{- /* Media's ReadWriteOnce volume can be mounted only on its node. */}}
 {{- $media := dict "matchLabels" (include "apiary.selector" (dict "root" .root "name" "media") | fromYaml) }}
@@ -60,7 +63,7 @@ spec:
   containers:
     - name: {{ first .args }}
       image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}
-      imagePullPolicy: {{ include "apiary.pullPolicy" $v.image }}
+      imagePullPolicy: {{ include "apiary.pullPolicy" (dict "root" .root "name" "apiary") }}
       args:
         {{- toYaml .args | nindent 8 }}
         {{- if $b.s3.bucket }}
@@ -78,11 +81,6 @@ spec:
       securityContext:
         {{- include "apiary.containerSecurity" .root | nindent 8 }}
       env:
-        - name: DATABASE_URL
-          valueFrom:
-            secretKeyRef:
-              name: {{ $separateSecret | ternary $v.postgres.migration.existingSecret (include "apiary.postgresSecret" .root) | quote }}
-              key: {{ $separateSecret | ternary $v.postgres.migration.urlKey (include "apiary.postgresKey" .root) | quote }}
         {{- with $v.relayKey.existingSecret | default (and $v.evaluation.enabled (include "apiary.evaluationSecret" .root)) }}
         - name: APIARY_INGEST_RELAY_KEY
           valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: {{ $v.relayKey.secretKey | quote }}}}

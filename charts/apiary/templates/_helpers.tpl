@@ -51,8 +51,29 @@ rolling update. The migration and a backup take four, and each workflow pod has 
 {{- if eq .name "media" }}{{ include "apiary.mediaStorage" (dict "root" .root "settings" $s) }}{{ end -}}
 {{- if has .name (list "ingest" "workflow" "media") }}{{ include "apiary.outgoing" (dict "root" .root "settings" $s) }}{{ end -}}
 {{- include "apiary.internalTLS" (dict "root" .root "name" .name "settings" $s) -}}
-{{- if index (include "apiary.components" . | fromYaml) .name "postgres" }}{{ include "apiary.postgresTLS" (dict "root" .root "settings" $s) }}{{ end -}}
+{{- if index (include "apiary.components" . | fromYaml) .name "postgres" -}}
+{{- $key := and .root.Values.postgres.perServiceLogins (not .root.Values.evaluation.enabled) | ternary .name (include "apiary.postgresKey" .root) -}}
+{{- include "apiary.postgresTLS" (dict "root" .root "settings" $s) -}}
+{{- include "apiary.postgresLogin" (dict "settings" $s "variable" "APIARY_POSTGRES_URL" "secret" (include "apiary.postgresSecret" .root) "key" $key) -}}
+{{- end -}}
 {{- toYaml $s -}}
+{{- end -}}
+
+{{- /* Gives a pod its Postgres URL as a file, which Kubernetes updates after a rotation. An extraEnv that sets
+the variable replaces the file. One that refers to it, as $(VARIABLE), gets the variable instead.
+Arguments: settings, variable, secret, key. */ -}}
+{{- define "apiary.postgresLogin" -}}
+{{- $env := default list .settings.extraEnv -}}
+{{- $file := printf "%s_FILE" .variable -}}
+{{- $names := list -}}
+{{- range $env }}{{ $names = append $names .name }}{{ end -}}
+{{- if contains (printf "$(%s)" .variable) (toJson $env) -}}
+{{- $source := dict "secretKeyRef" (dict "name" .secret "key" .key) -}}
+{{- $_ := set .settings "extraEnv" (prepend $env (dict "name" .variable "valueFrom" $source)) -}}
+{{- else if not (or (has .variable $names) (has $file $names)) -}}
+{{- $path := dict $file (printf "/etc/apiary/postgres-login/%s" .key) -}}
+{{- include "apiary.mountSecret" (dict "settings" .settings "volume" "postgres-login" "secret" .secret "keys" (list .key) "env" $path) -}}
+{{- end -}}
 {{- end -}}
 
 {{- /* Adds the proxy and the certificate authorities to the settings of a pod that makes outgoing
@@ -143,20 +164,19 @@ annotations:
 
 {{- define "apiary.image" -}}
 {{- $i := .root.Values.image -}}
+{{- with index (default dict $i.references) .name }}{{ . }}{{ else -}}
 {{- with $i.registry }}{{ . }}/{{ end }}{{ $i.repository }}/{{ .name }}:{{ index (default dict $i.tags) .name | default $i.tag | default .root.Chart.AppVersion }}
 {{- with index (default dict $i.digests) .name }}@{{ . }}{{ end }}
+{{- end }}
 {{- end -}}
 
 {{- /* The pull policy of Apiary's own images. Without a registry, the default names resolve to an
-unrelated Docker Hub account, whose images would receive the relay's keys. Argument: .Values.image. */ -}}
+unrelated Docker Hub account, whose images would receive the relay's keys. Arguments: root, name. */ -}}
 {{- define "apiary.pullPolicy" -}}
-{{- if and (not .registry) (eq .repository "apiary") }}Never{{ else }}{{ .pullPolicy }}{{ end }}
-{{- end -}}
-
-{{- /* The gRPC target of a component's headless Service. The unqualified name resolves on the first
-DNS query, regardless of the cluster domain. Arguments: root, name, port. */ -}}
-{{- define "apiary.target" -}}
-dns:///{{ include "apiary.fullname" .root }}-{{ .name }}-peers:{{ .port }}
+{{- $i := .root.Values.image -}}
+{{- $qualified := or $i.registry (ne $i.repository "apiary") -}}
+{{- with index (default dict $i.references) .name }}{{ $qualified = regexMatch "^(localhost|[^/]*[.:][^/]*)/" . }}{{ end -}}
+{{- if $qualified }}{{ $i.pullPolicy }}{{ else }}Never{{ end }}
 {{- end -}}
 
 {{- define "apiary.env" -}}APIARY_{{ . | upper | replace "." "_" | replace "-" "_" }}{{- end -}}
@@ -169,7 +189,11 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 {{- $listen := printf "0.0.0.0:%d" (int .component.port) -}}
 {{- if eq .component.protocol "grpc" }}{{ $_ := set $env "APIARY_GRPC_LISTEN" $listen }}{{ else }}{{ $_ := set $env "APIARY_GATEWAY_LISTEN" $listen }}{{ end -}}
 {{- range .component.calls -}}
-{{- $_ := set $env (include "apiary.env" (printf "%s.targets" .)) (include "apiary.target" (dict "root" $.root "name" . "port" (index $.all . "port"))) -}}
+{{- /* An unqualified name resolves on the first DNS query, regardless of the cluster domain. */ -}}
+{{- $service := printf "%s-%s" (include "apiary.fullname" $.root) . -}}
+{{- $port := int (index $.all . "port") -}}
+{{- $_ := set $env (include "apiary.env" (printf "%s.targets" .)) (printf "dns:///%s-peers:%d" $service $port) -}}
+{{- $_ := set $env (include "apiary.env" (printf "%s.fallback" .)) (printf "%s:%d" $service $port) -}}
 {{- end -}}
 {{- $shared := dict "max-limit" $c.maxLimit "max-content-size" $c.maxContentSize "max-clock-skew" $c.maxClockSkew -}}
 {{- if eq .name "ingest" }}{{ $_ := set $shared "ingest.presence-replicas" .root.Values.nats.presenceReplicas }}{{ end -}}
@@ -191,10 +215,6 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 {{- /* Environment variables that come from Secrets. Arguments: root, name, component. */ -}}
 {{- define "apiary.secretEnv" -}}
 {{- $v := .root.Values -}}
-{{- if .component.postgres }}
-- name: APIARY_POSTGRES_URL
-  valueFrom: {secretKeyRef: {name: {{ include "apiary.postgresSecret" .root | quote }}, key: {{ and $v.postgres.perServiceLogins (not $v.evaluation.enabled) | ternary .name (include "apiary.postgresKey" .root) | quote }}}}
-{{- end }}
 {{- if .component.nats }}
 - name: APIARY_NATS_URL
   valueFrom: {secretKeyRef: {name: {{ include "apiary.natsSecret" .root | quote }}, key: {{ include "apiary.natsKey" .root | quote }}}}

@@ -40,7 +40,7 @@ spec:
       containers:
         - name: harness
           image: {{ include "apiary.image" (dict "root" $ "name" "apiary") }}
-          imagePullPolicy: {{ include "apiary.pullPolicy" $.Values.image }}
+          imagePullPolicy: {{ include "apiary.pullPolicy" (dict "root" $ "name" "apiary") }}
           {{- $args := list "agent" "run" (printf "--relay=%s" .relay) "--data=/data" (printf "--admin-listen=0.0.0.0:%s" (include "apiary.adminPort" $)) }}
           {{- $args = concat $args (list "--sandbox=kubernetes" (printf "--namespace=%s" $namespace) (printf "--image=%s" .image)) }}
           {{- if $.Values.platformAssignsIDs }}{{ $args = append $args "--platform-assigns-ids" }}{{ end }}

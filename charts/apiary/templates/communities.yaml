@@ -72,7 +72,7 @@ spec:
   containers:
     - name: apply
       image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}
-      imagePullPolicy: {{ include "apiary.pullPolicy" $v.image }}
+      imagePullPolicy: {{ include "apiary.pullPolicy" (dict "root" .root "name" "apiary") }}
       terminationMessagePolicy: FallbackToLogsOnError
       args:
         - community

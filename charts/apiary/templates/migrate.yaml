@@ -88,7 +88,7 @@ spec:
   containers:
     - name: migrate
       image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}
-      imagePullPolicy: {{ include "apiary.pullPolicy" $v.image }}
+      imagePullPolicy: {{ include "apiary.pullPolicy" (dict "root" .root "name" "apiary") }}
       args: [migrate, up{{ if and $v.postgres.checkConnections (not $v.evaluation.enabled) }}, --connections={{ include "apiary.postgresConnections" .root }}{{ end }}]
       securityContext:
         {{- include "apiary.containerSecurity" . | nindent 8 }}

@@ -36,8 +36,7 @@ spec:
   {{- end }}
   revisionHistoryLimit: 5
   {{- if eq $component.protocol "grpc" }}
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
-  minReadySeconds: 15
+  minReadySeconds: {{ $s.minReadySeconds }}
   {{- end }}
   strategy:
     {{- if $s.recreate }}
@@ -77,7 +76,7 @@ spec:
       containers:
         - name: {{ $name }}
           image: {{ include "apiary.image" $ctx }}
-          imagePullPolicy: {{ include "apiary.pullPolicy" $.Values.image }}
+          imagePullPolicy: {{ include "apiary.pullPolicy" $ctx }}
           securityContext:
             {{- include "apiary.containerSecurity" . | nindent 12 }}
           envFrom:
@@ -155,6 +154,19 @@ spec:
   ports:
     - {name: {{ $component.protocol }}, port: {{ $component.port }}, targetPort: {{ $component.protocol }}, appProtocol: {{ $appProtocol }}}
     - {name: admin, port: {{ include "apiary.adminPort" . }}, targetPort: admin, appProtocol: http}
+{{- if eq $component.protocol "grpc" }}
+---
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "apiary.metadata" $ctx | nindent 2 }}
+spec:
+  selector:
+    {{- include "apiary.selector" $ctx | nindent 4 }}
+  ports:
+    - {name: {{ $component.protocol }}, port: {{ $component.port }}, targetPort: {{ $component.protocol }}, appProtocol: {{ $appProtocol }}}
+{{- end }}
 {{- with $revision }}
 ---
 # The pods that have this revision's image and settings, for the Job that applies the declaration. That Job starts

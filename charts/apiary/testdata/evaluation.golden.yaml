@@ -1038,6 +1038,7 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
+  APIARY_SEARCH_FALLBACK: "apiary-search:7403"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1061,6 +1062,7 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
+  APIARY_SEARCH_FALLBACK: "apiary-search:7403"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1079,16 +1081,22 @@ metadata:
     helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
+  APIARY_AUDIT_FALLBACK: "apiary-audit:7404"
   APIARY_AUDIT_TARGETS: "dns:///apiary-audit-peers:7404"
   APIARY_DRAIN_TIMEOUT: "45s"
+  APIARY_FANOUT_FALLBACK: "apiary-fanout:7402"
   APIARY_FANOUT_TARGETS: "dns:///apiary-fanout-peers:7402"
   APIARY_GATEWAY_LISTEN: "0.0.0.0:3000"
+  APIARY_INGEST_FALLBACK: "apiary-ingest:7401"
   APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
+  APIARY_MEDIA_FALLBACK: "apiary-media:7406"
   APIARY_MEDIA_TARGETS: "dns:///apiary-media-peers:7406"
+  APIARY_SEARCH_FALLBACK: "apiary-search:7403"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
+  APIARY_WORKFLOW_FALLBACK: "apiary-workflow:7405"
   APIARY_WORKFLOW_TARGETS: "dns:///apiary-workflow-peers:7405"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1133,6 +1141,7 @@ data:
   APIARY_DATA: "/data"
   APIARY_DRAIN_TIMEOUT: "20s"
   APIARY_GRPC_LISTEN: "0.0.0.0:7406"
+  APIARY_INGEST_FALLBACK: "apiary-ingest:7401"
   APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
@@ -1178,6 +1187,7 @@ data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
   APIARY_GRPC_LISTEN: "0.0.0.0:7405"
+  APIARY_INGEST_FALLBACK: "apiary-ingest:7401"
   APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
@@ -1303,6 +1313,29 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-audit
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: audit
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.8.0
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: audit
+  ports:
+    - {name: grpc, port: 7404, targetPort: grpc, appProtocol: tcp}
+---
+# Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
@@ -1327,6 +1360,29 @@ spec:
   ports:
     - {name: grpc, port: 7402, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
+---
+# Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-fanout
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: fanout
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.8.0
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: fanout
+  ports:
+    - {name: grpc, port: 7402, targetPort: grpc, appProtocol: tcp}
 ---
 # Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
@@ -1381,6 +1437,29 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-ingest
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: ingest
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.8.0
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: ingest
+  ports:
+    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: tcp}
+---
+# Source: apiary/templates/workloads.yaml
 # The pods that have this revision's image and settings, for the Job that applies the declaration. That Job starts
 # while older pods still run, and those would refuse a declaration that needs a new setting.
 apiVersion: v1
@@ -1398,7 +1477,7 @@ metadata:
     helm.sh/chart: apiary-0.8.0
 spec:
   selector:
-    apiary/revision: 7df61c68aadf3161
+    apiary/revision: 61bad7070b961d7c
     app.kubernetes.io/component: ingest
     app.kubernetes.io/instance: apiary
     app.kubernetes.io/name: apiary
@@ -1432,6 +1511,29 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.8.0
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: media
+  ports:
+    - {name: grpc, port: 7406, targetPort: grpc, appProtocol: tcp}
+---
+# Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
@@ -1456,6 +1558,29 @@ spec:
   ports:
     - {name: grpc, port: 7403, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
+---
+# Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-search
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: search
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.8.0
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: search
+  ports:
+    - {name: grpc, port: 7403, targetPort: grpc, appProtocol: tcp}
 ---
 # Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
@@ -1484,6 +1609,29 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.8.0
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: workflow
+  ports:
+    - {name: grpc, port: 7405, targetPort: grpc, appProtocol: tcp}
+---
+# Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -1500,7 +1648,6 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -1518,7 +1665,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: cc8e3fff55ff885b7b2793a925ddde9d8c058c66cce1299768e01117697bf139
+        checksum/config: c2c7a2cf6798795e949ce243b4bd405d993d8e68688ecd621985ca80054dc6d4
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1562,14 +1709,14 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-audit}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "postgres-url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "nats-url"}}
             - name: APIARY_AUTH_KEY
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: audit.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/postgres-url
           ports:
             - {name: grpc, containerPort: 7404}
             - {name: admin, containerPort: 9090}
@@ -1597,6 +1744,17 @@ spec:
             requests:
               cpu: 25m
               memory: 128Mi
+          volumeMounts:
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
+      volumes:
+        - name: postgres-login
+          secret:
+            items:
+            - key: postgres-url
+              path: postgres-url
+            secretName: apiary-evaluation
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1615,7 +1773,6 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -1633,7 +1790,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: d9bf28ab5127874caac61f861316cc41b66254a37856a09385490a573f14572c
+        checksum/config: 46770d035a2fd0ed3e1512bb088ebca8de160cbacd0d3514a12e1dbc4c7bae4f
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1744,7 +1901,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 10d1d3d3e6b7625b77f0e207bc9f00fdb0a3572d77ab0c9f6ae37124d6118c67
+        checksum/config: 848f4bd3bc8d7b9a0d00d8b95889930d66a17eae4ce2d36ec7f113ac8edae925
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1841,7 +1998,6 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -1854,7 +2010,7 @@ spec:
   template:
     metadata:
       labels:
-        apiary/revision: 7df61c68aadf3161
+        apiary/revision: 61bad7070b961d7c
         app.kubernetes.io/component: ingest
         app.kubernetes.io/instance: apiary
         app.kubernetes.io/name: apiary
@@ -1904,8 +2060,6 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-ingest}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "postgres-url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "nats-url"}}
             - name: APIARY_INGEST_ESCROW_SECRET
@@ -1916,6 +2070,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
             - name: APIARY_INGEST_RELAY_KEY
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "relay-key"}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/postgres-url
           ports:
             - {name: grpc, containerPort: 7401}
             - {name: admin, containerPort: 9090}
@@ -1943,6 +2099,17 @@ spec:
             requests:
               cpu: 25m
               memory: 256Mi
+          volumeMounts:
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
+      volumes:
+        - name: postgres-login
+          secret:
+            items:
+            - key: postgres-url
+              path: postgres-url
+            secretName: apiary-evaluation
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1961,7 +2128,6 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: Recreate
@@ -1978,7 +2144,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 9b0bf673e6806490f36d203ea72021152f74fea1b63ecfd25e931720e72ce330
+        checksum/config: c8df01b5b6d614541b479b23f3d28fe281ac4a5b4b51e6d6d1ebdf394bccdfd6
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -2022,14 +2188,14 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-media}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "postgres-url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "nats-url"}}
             - name: APIARY_AUTH_KEY
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: media.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/postgres-url
           ports:
             - {name: grpc, containerPort: 7406}
             - {name: admin, containerPort: 9090}
@@ -2060,10 +2226,19 @@ spec:
           volumeMounts:
             - mountPath: /data
               name: data
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
       volumes:
         - name: data
           persistentVolumeClaim:
             claimName: apiary-media
+        - name: postgres-login
+          secret:
+            items:
+            - key: postgres-url
+              path: postgres-url
+            secretName: apiary-evaluation
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -2082,7 +2257,6 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -2144,14 +2318,14 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-search}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "postgres-url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "nats-url"}}
             - name: APIARY_AUTH_KEY
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: search.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/postgres-url
           ports:
             - {name: grpc, containerPort: 7403}
             - {name: admin, containerPort: 9090}
@@ -2179,6 +2353,17 @@ spec:
             requests:
               cpu: 25m
               memory: 256Mi
+          volumeMounts:
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
+      volumes:
+        - name: postgres-login
+          secret:
+            items:
+            - key: postgres-url
+              path: postgres-url
+            secretName: apiary-evaluation
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -2197,7 +2382,6 @@ metadata:
 spec:
   replicas: 2
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -2215,7 +2399,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 271bf47675a4e8baa57041916fc0337a7b16da4a24e0423b717036848d0f6f1b
+        checksum/config: 9d006ae6d09855df7a4a2e9a4c81a5212b524a2ecb757089ce5b0fa4b99fdf77
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -2259,14 +2443,14 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-workflow}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "postgres-url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "nats-url"}}
             - name: APIARY_AUTH_KEY
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: workflow.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/postgres-url
           ports:
             - {name: grpc, containerPort: 7405}
             - {name: admin, containerPort: 9090}
@@ -2294,6 +2478,17 @@ spec:
             requests:
               cpu: 25m
               memory: 128Mi
+          volumeMounts:
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
+      volumes:
+        - name: postgres-login
+          secret:
+            items:
+            - key: postgres-url
+              path: postgres-url
+            secretName: apiary-evaluation
 ---
 # Source: apiary/templates/evaluation.yaml
 apiVersion: apps/v1
@@ -2574,7 +2769,7 @@ spec:
       imagePullPolicy: Never
       args:
         - selftest
-        - --ingest=apiary-ingest-peers:7401
+        - --ingest=apiary-ingest:7401
         - --gateway=apiary-gateway:80
       securityContext:
         allowPrivilegeEscalation: false
@@ -2631,7 +2826,7 @@ spec:
         - community
         - invite-owner
         - localhost
-        - --ingest=apiary-ingest-peers:7401
+        - --ingest=apiary-ingest:7401
         - --link=http://localhost:3000
       securityContext:
         allowPrivilegeEscalation: false

@@ -150,6 +150,7 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
+  APIARY_SEARCH_FALLBACK: "apiary-search:7403"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -173,6 +174,7 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
+  APIARY_SEARCH_FALLBACK: "apiary-search:7403"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -191,16 +193,22 @@ metadata:
     helm.sh/chart: apiary-0.8.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
+  APIARY_AUDIT_FALLBACK: "apiary-audit:7404"
   APIARY_AUDIT_TARGETS: "dns:///apiary-audit-peers:7404"
   APIARY_DRAIN_TIMEOUT: "45s"
+  APIARY_FANOUT_FALLBACK: "apiary-fanout:7402"
   APIARY_FANOUT_TARGETS: "dns:///apiary-fanout-peers:7402"
   APIARY_GATEWAY_LISTEN: "0.0.0.0:3000"
+  APIARY_INGEST_FALLBACK: "apiary-ingest:7401"
   APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
+  APIARY_MEDIA_FALLBACK: "apiary-media:7406"
   APIARY_MEDIA_TARGETS: "dns:///apiary-media-peers:7406"
+  APIARY_SEARCH_FALLBACK: "apiary-search:7403"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
+  APIARY_WORKFLOW_FALLBACK: "apiary-workflow:7405"
   APIARY_WORKFLOW_TARGETS: "dns:///apiary-workflow-peers:7405"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -245,6 +253,7 @@ data:
   APIARY_DATA: "/data"
   APIARY_DRAIN_TIMEOUT: "20s"
   APIARY_GRPC_LISTEN: "0.0.0.0:7406"
+  APIARY_INGEST_FALLBACK: "apiary-ingest:7401"
   APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
@@ -290,6 +299,7 @@ data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
   APIARY_GRPC_LISTEN: "0.0.0.0:7405"
+  APIARY_INGEST_FALLBACK: "apiary-ingest:7401"
   APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
@@ -366,6 +376,29 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-audit
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: audit
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.8.0
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: audit
+  ports:
+    - {name: grpc, port: 7404, targetPort: grpc, appProtocol: tcp}
+---
+# Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
@@ -390,6 +423,29 @@ spec:
   ports:
     - {name: grpc, port: 7402, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
+---
+# Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-fanout
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: fanout
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.8.0
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: fanout
+  ports:
+    - {name: grpc, port: 7402, targetPort: grpc, appProtocol: tcp}
 ---
 # Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
@@ -444,6 +500,29 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-ingest
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: ingest
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.8.0
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: ingest
+  ports:
+    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: tcp}
+---
+# Source: apiary/templates/workloads.yaml
 # The pods that have this revision's image and settings, for the Job that applies the declaration. That Job starts
 # while older pods still run, and those would refuse a declaration that needs a new setting.
 apiVersion: v1
@@ -461,7 +540,7 @@ metadata:
     helm.sh/chart: apiary-0.8.0
 spec:
   selector:
-    apiary/revision: 9ec4da374a82da94
+    apiary/revision: b19bf8b74c9df716
     app.kubernetes.io/component: ingest
     app.kubernetes.io/instance: apiary
     app.kubernetes.io/name: apiary
@@ -495,6 +574,29 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.8.0
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: media
+  ports:
+    - {name: grpc, port: 7406, targetPort: grpc, appProtocol: tcp}
+---
+# Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
@@ -519,6 +621,29 @@ spec:
   ports:
     - {name: grpc, port: 7403, targetPort: grpc, appProtocol: tcp}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
+---
+# Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-search
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: search
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.8.0
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: search
+  ports:
+    - {name: grpc, port: 7403, targetPort: grpc, appProtocol: tcp}
 ---
 # Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
@@ -547,6 +672,29 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: dev
+    helm.sh/chart: apiary-0.8.0
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: workflow
+  ports:
+    - {name: grpc, port: 7405, targetPort: grpc, appProtocol: tcp}
+---
+# Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -563,7 +711,6 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -581,7 +728,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: cc8e3fff55ff885b7b2793a925ddde9d8c058c66cce1299768e01117697bf139
+        checksum/config: c2c7a2cf6798795e949ce243b4bd405d993d8e68688ecd621985ca80054dc6d4
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -625,14 +772,14 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-audit}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - name: APIARY_AUTH_KEY
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: audit.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/url
           ports:
             - {name: grpc, containerPort: 7404}
             - {name: admin, containerPort: 9090}
@@ -660,6 +807,17 @@ spec:
             requests:
               cpu: 100m
               memory: 128Mi
+          volumeMounts:
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
+      volumes:
+        - name: postgres-login
+          secret:
+            items:
+            - key: url
+              path: url
+            secretName: apiary-postgres
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -678,7 +836,6 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -696,7 +853,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: d9bf28ab5127874caac61f861316cc41b66254a37856a09385490a573f14572c
+        checksum/config: 46770d035a2fd0ed3e1512bb088ebca8de160cbacd0d3514a12e1dbc4c7bae4f
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -807,7 +964,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 10d1d3d3e6b7625b77f0e207bc9f00fdb0a3572d77ab0c9f6ae37124d6118c67
+        checksum/config: 848f4bd3bc8d7b9a0d00d8b95889930d66a17eae4ce2d36ec7f113ac8edae925
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -902,7 +1059,6 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -915,7 +1071,7 @@ spec:
   template:
     metadata:
       labels:
-        apiary/revision: 9ec4da374a82da94
+        apiary/revision: b19bf8b74c9df716
         app.kubernetes.io/component: ingest
         app.kubernetes.io/instance: apiary
         app.kubernetes.io/name: apiary
@@ -965,14 +1121,14 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-ingest}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - name: APIARY_AUTH_KEY
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: ingest.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/url
           ports:
             - {name: grpc, containerPort: 7401}
             - {name: admin, containerPort: 9090}
@@ -1000,6 +1156,17 @@ spec:
             requests:
               cpu: 250m
               memory: 256Mi
+          volumeMounts:
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
+      volumes:
+        - name: postgres-login
+          secret:
+            items:
+            - key: url
+              path: url
+            secretName: apiary-postgres
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1018,7 +1185,6 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: Recreate
@@ -1035,7 +1201,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 9b0bf673e6806490f36d203ea72021152f74fea1b63ecfd25e931720e72ce330
+        checksum/config: c8df01b5b6d614541b479b23f3d28fe281ac4a5b4b51e6d6d1ebdf394bccdfd6
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1079,14 +1245,14 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-media}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - name: APIARY_AUTH_KEY
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: media.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/url
           ports:
             - {name: grpc, containerPort: 7406}
             - {name: admin, containerPort: 9090}
@@ -1117,10 +1283,19 @@ spec:
           volumeMounts:
             - mountPath: /data
               name: data
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
       volumes:
         - name: data
           persistentVolumeClaim:
             claimName: apiary-media
+        - name: postgres-login
+          secret:
+            items:
+            - key: url
+              path: url
+            secretName: apiary-postgres
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1139,7 +1314,6 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -1201,14 +1375,14 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-search}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - name: APIARY_AUTH_KEY
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: search.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/url
           ports:
             - {name: grpc, containerPort: 7403}
             - {name: admin, containerPort: 9090}
@@ -1236,6 +1410,17 @@ spec:
             requests:
               cpu: 250m
               memory: 256Mi
+          volumeMounts:
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
+      volumes:
+        - name: postgres-login
+          secret:
+            items:
+            - key: url
+              path: url
+            secretName: apiary-postgres
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1254,7 +1439,6 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -1272,7 +1456,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 271bf47675a4e8baa57041916fc0337a7b16da4a24e0423b717036848d0f6f1b
+        checksum/config: 9d006ae6d09855df7a4a2e9a4c81a5212b524a2ecb757089ce5b0fa4b99fdf77
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1316,14 +1500,14 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-workflow}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - name: APIARY_AUTH_KEY
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: workflow.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/url
           ports:
             - {name: grpc, containerPort: 7405}
             - {name: admin, containerPort: 9090}
@@ -1351,12 +1535,23 @@ spec:
             requests:
               cpu: 100m
               memory: 128Mi
+          volumeMounts:
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
+      volumes:
+        - name: postgres-login
+          secret:
+            items:
+            - key: url
+              path: url
+            secretName: apiary-postgres
 ---
 # Source: apiary/templates/communities.yaml
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-communities-af400382
+  name: apiary-communities-8a2cdb8c
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: communities
@@ -1574,7 +1769,7 @@ spec:
       imagePullPolicy: Never
       args:
         - selftest
-        - --ingest=apiary-ingest-peers:7401
+        - --ingest=apiary-ingest:7401
         - --gateway=apiary-gateway:80
       securityContext:
         allowPrivilegeEscalation: false

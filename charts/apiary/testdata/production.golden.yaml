@@ -1008,6 +1008,7 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
+  APIARY_SEARCH_FALLBACK: "apiary-search:7403"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1035,6 +1036,7 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
+  APIARY_SEARCH_FALLBACK: "apiary-search:7403"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1056,19 +1058,25 @@ metadata:
     owner: platform
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
+  APIARY_AUDIT_FALLBACK: "apiary-audit:7404"
   APIARY_AUDIT_TARGETS: "dns:///apiary-audit-peers:7404"
   APIARY_DRAIN_TIMEOUT: "45s"
+  APIARY_FANOUT_FALLBACK: "apiary-fanout:7402"
   APIARY_FANOUT_TARGETS: "dns:///apiary-fanout-peers:7402"
   APIARY_GATEWAY_LISTEN: "0.0.0.0:3000"
   APIARY_GATEWAY_MAX_CONNECTIONS: "50000"
   APIARY_GATEWAY_TRUSTED_PROXIES: "10.0.0.0/8,192.168.0.0/16"
+  APIARY_INGEST_FALLBACK: "apiary-ingest:7401"
   APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
   APIARY_LOG_LEVEL: "warn"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
+  APIARY_MEDIA_FALLBACK: "apiary-media:7406"
   APIARY_MEDIA_TARGETS: "dns:///apiary-media-peers:7406"
+  APIARY_SEARCH_FALLBACK: "apiary-search:7403"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
+  APIARY_WORKFLOW_FALLBACK: "apiary-workflow:7405"
   APIARY_WORKFLOW_TARGETS: "dns:///apiary-workflow-peers:7405"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1120,6 +1128,7 @@ data:
   APIARY_DATA: "/data"
   APIARY_DRAIN_TIMEOUT: "20s"
   APIARY_GRPC_LISTEN: "0.0.0.0:7406"
+  APIARY_INGEST_FALLBACK: "apiary-ingest:7401"
   APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
   APIARY_LOG_LEVEL: "warn"
   APIARY_MAX_CLOCK_SKEW: "15m"
@@ -1176,6 +1185,7 @@ data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
   APIARY_GRPC_LISTEN: "0.0.0.0:7405"
+  APIARY_INGEST_FALLBACK: "apiary-ingest:7401"
   APIARY_INGEST_TARGETS: "dns:///apiary-ingest-peers:7401"
   APIARY_LOG_LEVEL: "warn"
   APIARY_MAX_CLOCK_SKEW: "15m"
@@ -1332,6 +1342,32 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-audit
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: audit
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.8.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: audit
+  ports:
+    - {name: grpc, port: 7404, targetPort: grpc, appProtocol: tls}
+---
+# Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
@@ -1359,6 +1395,32 @@ spec:
   ports:
     - {name: grpc, port: 7402, targetPort: grpc, appProtocol: tls}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
+---
+# Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-fanout
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: fanout
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.8.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: fanout
+  ports:
+    - {name: grpc, port: 7402, targetPort: grpc, appProtocol: tls}
 ---
 # Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
@@ -1419,6 +1481,32 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-ingest
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: ingest
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.8.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: ingest
+  ports:
+    - {name: grpc, port: 7401, targetPort: grpc, appProtocol: tls}
+---
+# Source: apiary/templates/workloads.yaml
 # The pods that have this revision's image and settings, for the Job that applies the declaration. That Job starts
 # while older pods still run, and those would refuse a declaration that needs a new setting.
 apiVersion: v1
@@ -1439,7 +1527,7 @@ metadata:
     owner: platform
 spec:
   selector:
-    apiary/revision: 1406ea265cee24da
+    apiary/revision: a86540703b5a8187
     app.kubernetes.io/component: ingest
     app.kubernetes.io/instance: apiary
     app.kubernetes.io/name: apiary
@@ -1476,6 +1564,32 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-media
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: media
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.8.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: media
+  ports:
+    - {name: grpc, port: 7406, targetPort: grpc, appProtocol: tls}
+---
+# Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
@@ -1505,6 +1619,32 @@ spec:
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
 ---
 # Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-search
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: search
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.8.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: search
+  ports:
+    - {name: grpc, port: 7403, targetPort: grpc, appProtocol: tls}
+---
+# Source: apiary/templates/workloads.yaml
 # Headless Service for peer discovery. It includes unready pods because callers run health checks.
 apiVersion: v1
 kind: Service
@@ -1532,6 +1672,32 @@ spec:
   ports:
     - {name: grpc, port: 7405, targetPort: grpc, appProtocol: tls}
     - {name: admin, port: 9090, targetPort: admin, appProtocol: http}
+---
+# Source: apiary/templates/workloads.yaml
+# Leads to a ready pod. Callers fall back on it while their cached DNS answer lists no pod that is live.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apiary-workflow
+  namespace: "apiary"
+  labels:
+    app.kubernetes.io/component: workflow
+    app.kubernetes.io/instance: apiary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: apiary
+    app.kubernetes.io/part-of: apiary
+    app.kubernetes.io/version: 1.2.3
+    helm.sh/chart: apiary-0.8.0
+    team: chat
+  annotations:
+    owner: platform
+spec:
+  selector:
+    app.kubernetes.io/name: "apiary"
+    app.kubernetes.io/instance: "apiary"
+    app.kubernetes.io/component: workflow
+  ports:
+    - {name: grpc, port: 7405, targetPort: grpc, appProtocol: tls}
 ---
 # Source: apiary/templates/agents.yaml
 apiVersion: apps/v1
@@ -1641,7 +1807,6 @@ metadata:
     owner: platform
 spec:
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -1660,7 +1825,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: d2663d155cad5663f916d5595f93f541454312348725ef625a7c566d8b9ebacc
+        checksum/config: 9dae69b42678e28333e3fdc29facd87e6f758af906a8cf313840a416613ba852
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1706,8 +1871,6 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-audit}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
@@ -1718,6 +1881,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: audit.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/url
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -1756,6 +1921,9 @@ spec:
             - mountPath: /etc/apiary/tls
               name: tls
               readOnly: true
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
       volumes:
         - name: nats
           secret:
@@ -1773,6 +1941,12 @@ spec:
             - key: tls.key
               path: tls.key
             secretName: apiary-audit-tls
+        - name: postgres-login
+          secret:
+            items:
+            - key: url
+              path: url
+            secretName: apiary-postgres
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -1794,7 +1968,6 @@ metadata:
 spec:
   replicas: 6
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -1813,7 +1986,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: 3425d62c2e5bfc649093628c9cd400354c52eacbd39e37823c8626f18c93f2a4
+        checksum/config: ad77cad36cbf33de5f5c38fc24ae14aecbe9154dfb1d14a2097f07d129c7d4af
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1959,7 +2132,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: 239c42af489a59d5360a5edd260d85d6d168be3f1cc35711d999d057a06afe43
+        checksum/config: 49d6550e8be6b6ccc2b8ad61d57a9657302fc2f6159ff6767c7fb857cfe52cf1
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -2082,7 +2255,6 @@ metadata:
     owner: platform
 spec:
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -2095,7 +2267,7 @@ spec:
   template:
     metadata:
       labels:
-        apiary/revision: 1406ea265cee24da
+        apiary/revision: a86540703b5a8187
         app.kubernetes.io/component: ingest
         app.kubernetes.io/instance: apiary
         app.kubernetes.io/name: apiary
@@ -2148,8 +2320,6 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-ingest}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
@@ -2162,6 +2332,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
             - name: APIARY_INGEST_RELAY_KEY
               valueFrom: {secretKeyRef: {name: "apiary-relay-key", key: "relay-key"}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/url
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -2200,6 +2372,9 @@ spec:
             - mountPath: /etc/apiary/tls
               name: tls
               readOnly: true
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
       volumes:
         - name: nats
           secret:
@@ -2217,6 +2392,12 @@ spec:
             - key: tls.key
               path: tls.key
             secretName: apiary-ingest-tls
+        - name: postgres-login
+          secret:
+            items:
+            - key: url
+              path: url
+            secretName: apiary-postgres
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -2237,7 +2418,6 @@ metadata:
     owner: platform
 spec:
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -2256,7 +2436,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: 9a63427e1969e77e5bbb6e5502c7489d83ccc8af565915eadfcf43707a8c097c
+        checksum/config: 8cab0a9c37050d85edb9be6c7737a468dbf28ca4ee72d14fb24b1574304cc880
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -2302,8 +2482,6 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-media}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
@@ -2316,6 +2494,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: media.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/url
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -2356,6 +2536,9 @@ spec:
             - mountPath: /etc/apiary/tls
               name: tls
               readOnly: true
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
       volumes:
         - name: nats
           secret:
@@ -2375,6 +2558,12 @@ spec:
             - key: tls.key
               path: tls.key
             secretName: apiary-media-tls
+        - name: postgres-login
+          secret:
+            items:
+            - key: url
+              path: url
+            secretName: apiary-postgres
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: apps/v1
@@ -2395,7 +2584,6 @@ metadata:
     owner: platform
 spec:
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -2462,8 +2650,6 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-search}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
@@ -2472,6 +2658,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: search.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/url
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -2514,6 +2702,9 @@ spec:
             - mountPath: /etc/apiary/tls
               name: tls
               readOnly: true
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
       volumes:
         - name: nats
           secret:
@@ -2533,6 +2724,12 @@ spec:
             - key: tls.key
               path: tls.key
             secretName: apiary-search-tls
+        - name: postgres-login
+          secret:
+            items:
+            - key: url
+              path: url
+            secretName: apiary-postgres
       nodeSelector:
         pool: general
       tolerations:
@@ -2558,7 +2755,6 @@ metadata:
     owner: platform
 spec:
   revisionHistoryLimit: 5
-  # Callers find new pods through DNS, which many clusters cache for 30 seconds. Replacing two pods must take longer.
   minReadySeconds: 15
   strategy:
     type: RollingUpdate
@@ -2577,7 +2773,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: 7800c79c666264b99b3dd265caf41e4c7e1c76606bef493a3a00fe4e1284660c
+        checksum/config: 6324572f962750e7ce643937407a3907f8a29815909c92a324fa8117fbdbe4f9
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -2623,8 +2819,6 @@ spec:
           envFrom:
             - configMapRef: {name: apiary-workflow}
           env:
-            - name: APIARY_POSTGRES_URL
-              valueFrom: {secretKeyRef: {name: "apiary-postgres", key: "url"}}
             - name: APIARY_NATS_URL
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
@@ -2633,6 +2827,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: workflow.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: trusted-keys}}
+            - name: APIARY_POSTGRES_URL_FILE
+              value: /etc/apiary/postgres-login/url
             - name: APIARY_AUTH_TLS_CA
               value: /etc/apiary/tls/ca.crt
             - name: APIARY_AUTH_TLS_CERT
@@ -2671,6 +2867,9 @@ spec:
             - mountPath: /etc/apiary/tls
               name: tls
               readOnly: true
+            - mountPath: /etc/apiary/postgres-login
+              name: postgres-login
+              readOnly: true
       volumes:
         - name: nats
           secret:
@@ -2688,6 +2887,12 @@ spec:
             - key: tls.key
               path: tls.key
             secretName: apiary-workflow-tls
+        - name: postgres-login
+          secret:
+            items:
+            - key: url
+              path: url
+            secretName: apiary-postgres
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: autoscaling/v2
@@ -3139,7 +3344,7 @@ spec:
       imagePullPolicy: IfNotPresent
       args:
         - selftest
-        - --ingest=apiary-ingest-peers:7401
+        - --ingest=apiary-ingest:7401
         - --gateway=apiary-gateway:443
       securityContext:
         allowPrivilegeEscalation: false

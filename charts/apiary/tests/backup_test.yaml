@@ -31,7 +31,7 @@ tests:
           path: spec.jobTemplate.spec.template.spec.containers[0].args
           content: --media.s3.bucket=files
       - equal:
-          path: spec.jobTemplate.spec.template.spec.containers[0].env[0].valueFrom.secretKeyRef.name
+          path: 'spec.jobTemplate.spec.template.spec.volumes[?(@.name=="postgres-login")].secret.secretName'
           value: owner
       - equal: {path: spec.jobTemplate.spec.template.spec.serviceAccountName, value: RELEASE-NAME-apiary-media}
   - it: writes to a bucket

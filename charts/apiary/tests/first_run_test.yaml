@@ -10,7 +10,7 @@ tests:
       - equal: {path: metadata.name, value: apiary-test-owner-link} # skaffold.yaml has this name
       - equal:
           path: spec.containers[0].args
-          value: [community, invite-owner, localhost, "--ingest=apiary-ingest-peers:7401", "--link=http://localhost:3000"]
+          value: [community, invite-owner, localhost, "--ingest=apiary-ingest:7401", "--link=http://localhost:3000"]
   - it: prints no link if the operator's key is private
     template: templates/tests/selftest.yaml
     set: {auth.existingSecret: keys}

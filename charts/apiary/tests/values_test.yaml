@@ -11,17 +11,43 @@ tests:
     asserts:
       - equal: {path: metadata.namespace, value: "456"}
       - equal: {path: 'spec.selector.matchLabels["app.kubernetes.io/instance"]', value: "123"}
-      - equal: {path: "spec.template.spec.containers[0].env[0].valueFrom.secretKeyRef.name", value: "1e3"}
-      - equal: {path: "spec.template.spec.containers[0].env[1].valueFrom.secretKeyRef.name", value: "0x10"}
+      - equal: {path: "spec.template.spec.volumes[0].secret.secretName", value: "1e3"}
+      - equal: {path: "spec.template.spec.containers[0].env[0].valueFrom.secretKeyRef.name", value: "0x10"}
       - equal: {path: "spec.template.spec.imagePullSecrets[0].name", value: "7"}
       - equal: {path: spec.template.spec.priorityClassName, value: "true"}
   - it: gives each service its own Postgres URL
     set: {evaluation.enabled: false, postgres: {existingSecret: db, perServiceLogins: true}, nats.existingSecret: nats}
     documentSelector: {path: "[?(@.kind == 'Deployment' && @.metadata.labels['app.kubernetes.io/component'] == 'search')].kind", value: Deployment}
     asserts:
+      - equal:
+          path: spec.template.spec.volumes
+          value: [{name: postgres-login, secret: {secretName: db, items: [{key: search, path: search}]}}]
+      - equal:
+          path: spec.template.spec.containers[0].volumeMounts
+          value: [{name: postgres-login, mountPath: /etc/apiary/postgres-login, readOnly: true}]
       - contains:
           path: spec.template.spec.containers[0].env
-          content: {name: APIARY_POSTGRES_URL, valueFrom: {secretKeyRef: {name: db, key: search}}}
+          content: &file {name: APIARY_POSTGRES_URL_FILE, value: /etc/apiary/postgres-login/search}
+  - it: lets extraEnv replace the Postgres URL
+    set:
+      search.extraEnv: [{name: APIARY_POSTGRES_URL, value: postgres://mine}]
+      audit.extraEnv: [{name: APIARY_POSTGRES_URL_FILE, value: /mine}]
+    documentSelector: {path: "[?(@.kind == 'Deployment' && @.metadata.name =~ /search|audit/)].kind", value: Deployment, matchMany: true}
+    asserts:
+      - notExists: {path: spec.template.spec.volumes}
+  - it: defines the Postgres URL before an extraEnv that refers to it
+    set:
+      evaluation.enabled: false
+      postgres: {existingSecret: db, perServiceLogins: true}
+      nats.existingSecret: nats
+      search.extraEnv: [{name: APIARY_SEARCH_REPLICA_URL, value: "$(APIARY_POSTGRES_URL)&host=standby"}]
+    documentSelector: {path: "spec.template.spec.containers[0].name", value: search}
+    asserts:
+      - equal:
+          path: spec.template.spec.containers[0].env[3]
+          value: {name: APIARY_POSTGRES_URL, valueFrom: {secretKeyRef: {name: db, key: search}}}
+      - equal: {path: "spec.template.spec.containers[0].env[4].name", value: APIARY_SEARCH_REPLICA_URL}
+      - notContains: {path: "spec.template.spec.containers[0].env", content: *file}
   - it: merges metadata without overriding selectors or the config checksum
     set:
       commonLabels: {team: chat, app.kubernetes.io/component: mine}

@@ -53,6 +53,16 @@ tests:
     asserts:
       - equal: {path: spec.clusterIP, value: None}
       - equal: {path: spec.publishNotReadyAddresses, value: true}
+  - it: gives callers a stable address
+    documentSelector: {path: "[?(@.kind == 'ConfigMap' && @.metadata.name == 'apiary-fanout')].kind", value: ConfigMap}
+    asserts:
+      - equal: {path: data.APIARY_SEARCH_FALLBACK, value: "apiary-search:7403"}
+  - it: leads the stable address only to ready pods
+    documentSelector: {path: "[?(@.kind == 'Service' && @.metadata.name == 'apiary-search')].kind", value: Service}
+    asserts:
+      - notExists: {path: spec.clusterIP}
+      - notExists: {path: spec.publishNotReadyAddresses}
+      - equal: {path: "spec.ports[0].port", value: 7403}
   - it: declares a port that carries gRPC and HTTP/1.1 as opaque
     documentSelector: {path: metadata.name, value: apiary-media-peers}
     asserts:
@@ -82,3 +92,14 @@ tests:
     documentSelector: {path: kind, value: Deployment, matchMany: true}
     asserts:
       - equal: {path: "spec.template.spec.containers[0].imagePullPolicy", value: IfNotPresent}
+  - it: pulls a whole reference that names a registry
+    set: {image.references.fanout: "localhost:5000/apiary_fanout:dev@sha256:01"}
+    documentSelector: &fanout {path: "spec.template.spec.containers[0].name", value: fanout}
+    asserts:
+      - equal: {path: "spec.template.spec.containers[0].image", value: "localhost:5000/apiary_fanout:dev@sha256:01"}
+      - equal: {path: "spec.template.spec.containers[0].imagePullPolicy", value: IfNotPresent}
+  - it: never pulls a whole reference without a registry
+    set: {image: {registry: registry.example, references: {fanout: "apiary/fanout:1.2"}}}
+    documentSelector: *fanout
+    asserts:
+      - equal: {path: "spec.template.spec.containers[0].imagePullPolicy", value: Never}

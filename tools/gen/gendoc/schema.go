@@ -104,7 +104,7 @@ var (
 // the defaults block and every component.
 var overrides = map[string]object{
 	"commonLabels": stringMap, "commonAnnotations": stringMap,
-	"image.tags": byImage(name), "image.digests": byImage(digest),
+	"image.tags": byImage(name), "image.digests": byImage(digest), "image.references": byImage(name),
 	"image.pullPolicy": {"enum": []string{"Always", "IfNotPresent", "Never"}}, "image.pullSecrets": listOf(name),
 	"cluster.maxLimit": count, "cluster.maxClockSkew": duration,
 	"cluster.maxContentSize":  {"type": []string{"integer", "string"}, "minimum": 0, "pattern": "^[0-9]+([KM]i?B)?$"},
@@ -150,7 +150,8 @@ var overrides = map[string]object{
 		"oneOf": []object{count, typed("string", object{"pattern": "^[1-9][0-9]*%$"})},
 	},
 	"*.drain.preStopSeconds": seconds, "*.drain.timeoutSeconds": typed("integer", object{"minimum": 1, "maximum": 3600}),
-	"*.probes.startup": probe, "*.probes.liveness": probe, "*.probes.readiness": probe,
+	"*.minReadySeconds": seconds,
+	"*.probes.startup":  probe, "*.probes.liveness": probe, "*.probes.readiness": probe,
 	"*.topologySpread.zone": spread, "*.topologySpread.node": spread,
 	"*.podLabels": stringMap, "*.podAnnotations": stringMap, "*.serviceAccount.annotations": stringMap,
 	"*.extraEnv": objectList, "*.extraVolumes": objectList, "*.extraVolumeMounts": objectList, "*.nodeSelector": stringMap,

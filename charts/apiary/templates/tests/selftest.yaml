@@ -1,6 +1,6 @@
 {{- $full := include "apiary.fullname" . -}}
 {{- $s := include "apiary.settings" (dict "root" . "name" "gateway") | fromYaml -}}
-{{- $ingest := printf "--ingest=%s-ingest-peers:%v" $full (index (include "apiary.components" . | fromYaml) "ingest" "port") -}}
+{{- $ingest := printf "--ingest=%s-ingest:%v" $full (index (include "apiary.components" . | fromYaml) "ingest" "port") -}}
 {{- $args := list "selftest" $ingest (printf "--gateway=%s-gateway:%v" $full $s.service.port) -}}
 {{- with get (default dict $s.config) "gateway.path-prefix" }}{{ $args = append $args (printf "--path-prefix=%s" .) }}{{ end -}}
 # Exercises every service in a temporary community.
@@ -31,7 +31,7 @@ spec:
   containers:
     - name: {{ first .args }}
       image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}
-      imagePullPolicy: {{ include "apiary.pullPolicy" $v.image }}
+      imagePullPolicy: {{ include "apiary.pullPolicy" (dict "root" .root "name" "apiary") }}
       args:
         {{- toYaml .args | nindent 8 }}
       securityContext:
