@@ -89,3 +89,24 @@ func TestBatch_OverflowDeliversPrefixThenCloses(t *testing.T) {
 		require.Equal(t, 100, events)
 	})
 }
+
+func TestBatch_EndingWithAnEphemeralEventMovesThePosition(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
+		gw.SetHistory(gatewaytest.Position(10))
+		c := gw.Login(gatewaytest.OpenHost, "alice")
+		c.Send(`["REQ","s",{"limit":0}]`)
+		c.ExpectEOSE("s")
+		first, s := gw.NextSubscribe()
+		gw.Fanouts[first].Link(t).Send(
+			gatewaytest.Delivery(11, gatewaytest.NumberedEnvelope(t, 11), s.GetHandle()),
+			gatewaytest.Delivery(0, gatewaytest.NumberedEnvelope(t, 12), s.GetHandle()))
+		expectNumbered(t, c, "s", 11)
+		expectNumbered(t, c, "s", 12)
+
+		gw.Stop("fanout-" + strconv.Itoa(first))
+		_, resumed := gw.NextSubscribe()
+		require.Equal(t, int64(11), resumed.GetAfter().GetSeq(), "the other replica must not repeat the stored event")
+	})
+}
