@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -130,6 +131,11 @@ func TestPages_NeedNoIngest(t *testing.T) {
 			c.Kill(t, name)
 		}
 	}
+	// Only ingest can tell whether a token from the second in which the gateway started was used before.
+	require.Eventually(t, func() bool {
+		status, _ := e2e.Get(t, c.Gateway(0), "localhost", user(t, "sam"), "/api/unread")
+		return status == http.StatusOK
+	}, time.Minute, 100*time.Millisecond)
 	// The SDK would retry a failure until the test times out.
 	for _, read := range []struct{ path, body, want string }{
 		{"/api/history", `{"channel":"` + f.id + `"}`, `"replies":1`},
