@@ -98,9 +98,14 @@ SLOW := services/apiary/cmd/apiary services/apiary/internal/backup services/apia
 QUICK = ./tools/e2e $(filter-out $(addprefix %/,$(SLOW)),$(shell go list -e ./services/... ./pkg/...)) \
 	./tools/check/codecheck ./tools/check/doccheck ./tools/gen/genapi
 
-# With -short, property tests try a fifth of their cases, and a few slow tests are skipped.
-test: go gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)
-	@GOGC=400 $(call go_test,$(QUICK),-short -p $(overcommit))
+# A pattern for the other tests that are left to CI, such as ^TestA$|^TestB$/^subtest$, and their packages.
+CI_TESTS    = $(shell sed -n '/^Test/{s|/|$$/^|g; s/.*/^&$$/p;}' tools/setup/ci-tests.txt | paste -s -d '|' -)
+CI_PACKAGES = $(filter-out $(SLOW:%=./%/),$(sort $(dir $(shell sed -nE 's|^(Test[^/]*).*|func \1|p' \
+	tools/setup/ci-tests.txt | grep -rlF -f - --include='*_test.go' ./pkg ./services ./tools/e2e))))
+
+# With -short, property tests try a fifth of their cases, and the tests of a release are skipped.
+test: go gotestsum ## Run the unit tests and the main end-to-end tests (PACKAGES, ARGS)
+	@GOGC=400 $(call go_test,$(QUICK),-short -p $(overcommit) $(if $(PACKAGES),,-skip '$(CI_TESTS)'))
 
 ci: ## Run what every change must pass, which includes make test (needs Linux and root)
 	@.ci/run
@@ -114,11 +119,9 @@ coverage: go gotestsum ## Report the statements of pkg and services that make te
 	@go tool cover -func coverage.out | tail -n 1
 	@echo "to see each line, run: go tool cover -html coverage.out"
 
-# End-to-end tests of access that -short skips or shortens.
-GUARDS := AccessMatrix_Split|Git|Files|SignIn|Provider|SCIM|Offboarding_RevokesEverythingForGood
 ci/go: go gotestsum
 	@GOGC=400 $(call go_test,$(SLOW:%=./%),-short -p $(overcommit))
-	@GOGC=400 $(call go_test,./tools/e2e,-run '^Test($(GUARDS))$$')
+	@GOGC=400 $(call go_test,./tools/e2e $(CI_PACKAGES),-p $(overcommit) -run '$(CI_TESTS)')
 
 # The path of a message, whose goroutines share the most memory.
 DELIVERY := ./services/gateway/... ./services/fanout/... ./services/ingest/internal/write/commit \
@@ -147,7 +150,7 @@ CONCURRENT := $(DELIVERY) ./pkg/nostr/client ./pkg/sdk/... \
 
 suite/race: go $(PROGRAMS) gotestsum
 	@$(call go_test,$(CONCURRENT),-tags integration $(RACE_WITH_SYNCTEST) -p 3 -shuffle=on)
-	@$(if $(PACKAGES),,$(call go_test,./tools/e2e,$(RACE) -run '^Test(AccessMatrix_)?Split$$'))
+	@$(if $(PACKAGES),,$(call go_test,./tools/e2e,$(RACE) -run '^Test(AccessMatrix_)?Split(_Rules)?$$'))
 
 # Each module must build outside the workspace. go list -export compiles without linking.
 suite/modules: go

@@ -65,9 +65,6 @@ var fileCases = map[string]func(*fileFixture){
 }
 
 func TestFiles(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow; run make ci")
-	}
 	t.Parallel()
 	cluster := e2e.AllInOne(t)
 	db := pgtest.New(t)

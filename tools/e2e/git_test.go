@@ -20,9 +20,6 @@ import (
 
 // The subtests run in order and build on each other.
 func TestGit(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow; run make ci")
-	}
 	t.Parallel()
 	c, tag := e2e.New(t, e2e.Replicas("media", 2)), nostrtest.Tag
 	host := c.CreateCommunity(t, strings.TrimPrefix(c.Gateway(0), "ws://"), "alice")

@@ -36,9 +36,6 @@ const (
 )
 
 func TestGroups(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster; run make test-all")
-	}
 	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
 	for name, test := range map[string]func(*groupFixture){

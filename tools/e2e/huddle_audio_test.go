@@ -169,9 +169,6 @@ func testHuddleAudio(t *testing.T, c *e2e.Cluster) {
 }
 
 func TestHuddles_Protocol(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster; run make test-all")
-	}
 	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
 	for name, run := range map[string]func(*testing.T, *e2e.Cluster){

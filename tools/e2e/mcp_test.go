@@ -144,9 +144,6 @@ func (c toolCaller) fail(t *testing.T, tool string, args ...any) string {
 var shortEventID = regexp.MustCompile(`\b[0-9a-f]{8}\b`)
 
 func TestMCP(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow; run make test-all")
-	}
 	t.Parallel()
 	o := newOffice(t)
 	reader := o.bridge(t, o.token(t, api.Grant{Scopes: []string{api.ScopeMessagesRead, api.ScopeFilesRead}}))

@@ -141,9 +141,6 @@ func (f *notifyFixture) markRead(message *nostr.Event) {
 }
 
 func TestNotifications_Email(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts an SMTP server; run make test-all")
-	}
 	t.Parallel()
 	url, inbox := startSMTP(t)
 	start := func(t *testing.T, url string) *e2e.Cluster {

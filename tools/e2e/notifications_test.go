@@ -207,9 +207,6 @@ SELECT NOT EXISTS (SELECT FROM jobs) FROM pg_notify('workflow.river_insert', '{"
 }
 
 func TestNotifications_Push(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the access matrix covers delivery; run make test-all")
-	}
 	t.Parallel()
 	c := e2e.New(t, e2e.Replicas("workflow", 2),
 		e2e.Configure(func(c *apiary.Config) { c.Workflow.PushAllow = []string{"127.0.0.1"} }))

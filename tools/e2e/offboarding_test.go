@@ -50,9 +50,6 @@ var exits = map[string]func(l *leaver) (letBack func()){
 func (l *leaver) unban() { l.publish(l.alice, sdk.Unban(l.key.PubKey(), rand.Text())) }
 
 func TestOffboarding_RevokesEverythingForGood(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes every kind of credential for each route; run make ci")
-	}
 	t.Parallel()
 	c := newOffboardingCluster(t)
 	for route, exit := range exits {

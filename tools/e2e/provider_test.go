@@ -21,9 +21,6 @@ import (
 
 // TestProvider checks what the relay accepts from a provider, and from the owner who configures it.
 func TestProvider(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster; run make ci")
-	}
 	t.Parallel()
 	c := e2e.New(t, e2e.Configure(allowLoopbackProviders))
 	for name, test := range map[string]func(*company){

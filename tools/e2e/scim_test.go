@@ -29,9 +29,6 @@ type scimFixture struct {
 }
 
 func TestSCIM(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster; run make ci")
-	}
 	t.Parallel()
 	c := e2e.New(t, e2e.Configure(allowLoopbackProviders), e2e.Gateways(2), e2e.Ingests(2))
 	for name, test := range map[string]func(*scimFixture){

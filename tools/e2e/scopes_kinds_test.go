@@ -46,9 +46,6 @@ func storedKinds() []nostr.Kind {
 
 // TestScopes_CrossEveryKind tries to read and to write every kind with every kind of credential and every scope.
 func TestScopes_CrossEveryKind(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes 2,000 requests; run make test-all")
-	}
 	t.Parallel()
 	const others = "repos:write files:read files:write audit:read scim"
 	tests := map[string]func(*testing.T, hosting){}

@@ -38,23 +38,29 @@ func TestAllInOne(t *testing.T) {
 		t.Skip("repeats TestSplit; run make test-all")
 	}
 	t.Parallel()
-	suite(t, e2e.AllInOne(t))
+	suite(t, e2e.AllInOne(t), cases, readCases, buzzCases, ruleCases, searchCases, acceptance)
 }
 
 func TestSplit(t *testing.T) {
 	t.Parallel()
-	suite(t, e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2), e2e.Searches(2)))
+	suite(t, newSplit(t), cases, readCases)
 }
 
-// suite runs every case on a cluster. With -short, it leaves out the cases that repeat the
-// services' own tests of rules, search and Buzz compatibility.
-func suite(t *testing.T, c *e2e.Cluster) {
+// These cases repeat the services' own tests of rules, search and Buzz compatibility.
+func TestSplit_Rules(t *testing.T) {
+	t.Parallel()
+	suite(t, newSplit(t), buzzCases, ruleCases, searchCases, acceptance)
+}
+
+func newSplit(t *testing.T) *e2e.Cluster {
 	t.Helper()
-	selected := slices.Concat(cases, readCases)
-	if !testing.Short() {
-		selected = slices.Concat(selected, buzzCases, ruleCases, searchCases, acceptance)
-	}
-	for _, tc := range selected {
+	return e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2), e2e.Searches(2))
+}
+
+// suite runs lists of cases on a cluster.
+func suite(t *testing.T, c *e2e.Cluster, lists ...[]testCase) {
+	t.Helper()
+	for _, tc := range slices.Concat(lists...) {
 		t.Run(tc.name, func(t *testing.T) {
 			if !slices.Contains(serialCases, tc.name) {
 				t.Parallel()

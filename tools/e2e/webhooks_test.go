@@ -29,28 +29,24 @@ import (
 func webhookSuite(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	for _, tt := range []struct {
-		name  string
-		short bool
-		test  func(*webhookFixture)
+		name string
+		test func(*webhookFixture)
 	}{
-		{"bot_marker", true, testWebhookBotMarker},
-		{"alert_threads", true, testWebhookAlertThreads},
-		{"retries", true, testWebhookRetries},
-		{"similar_messages", true, testWebhookSimilarMessages},
-		{"github_signature", true, testWebhookSignature},
-		{"errors", false, testWebhookErrors},
-		{"lost_record", false, testWebhookLostRecord},
-		{"lifecycle", false, testWebhookLifecycle},
-		{"vanish", false, testWebhookVanish},
-		{"limits", false, testWebhookLimits},
-		{"large_bodies", false, testWebhookLargeBodies},
-		{"workflow_loop", false, testWebhookWorkflowLoop},
-		{"self_approval", false, testWebhookSelfApproval},
+		{"bot_marker", testWebhookBotMarker},
+		{"alert_threads", testWebhookAlertThreads},
+		{"retries", testWebhookRetries},
+		{"similar_messages", testWebhookSimilarMessages},
+		{"github_signature", testWebhookSignature},
+		{"errors", testWebhookErrors},
+		{"lost_record", testWebhookLostRecord},
+		{"lifecycle", testWebhookLifecycle},
+		{"vanish", testWebhookVanish},
+		{"limits", testWebhookLimits},
+		{"large_bodies", testWebhookLargeBodies},
+		{"workflow_loop", testWebhookWorkflowLoop},
+		{"self_approval", testWebhookSelfApproval},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if testing.Short() && !tt.short {
-				t.Skip("slow; run make test-all")
-			}
 			f := &webhookFixture{workflowFixture: newWorkflowFixture(t, c)}
 			f.create("owner")
 			tt.test(f)

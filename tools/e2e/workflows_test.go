@@ -31,9 +31,6 @@ func TestWorkflows_AllInOne(t *testing.T) {
 }
 
 func TestWorkflows_Split(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow; run make test-all")
-	}
 	t.Parallel()
 	workflowSuite(t, e2e.New(t, allowLoopbackWebhooks, e2e.Gateways(2), e2e.Ingests(2), e2e.Replicas("workflow", 2)))
 }

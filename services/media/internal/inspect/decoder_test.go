@@ -71,9 +71,6 @@ func (c *cycle) Read(p []byte) (int, error) {
 }
 
 func TestDecoder_LimitsCPUTime(t *testing.T) {
-	if testing.Short() {
-		t.Skip("uses up the limit; run make test-all")
-	}
 	progressive := testFiles(t, "*.jpg")["orientation2.jpg"]
 	end := len(progressive) - len(jpegEnd)
 	firstScan := bytes.Index(progressive, []byte{0xff, jpegSOS})
