@@ -32,6 +32,9 @@ type MentionOptions struct {
 // conversation. It watches the channels that the user is a member of, including those joined later,
 // with one subscription each. Delivery and errors are as for [Client.Subscribe].
 //
+// It skips a message that was edited before the loop reached it, for example while the program was stopped.
+// Nobody sees the original text anymore, and the edit may come from a weaker credential than the message.
+//
 // Anyone can add the user to channels, so there can be more channels than the relay allows
 // subscriptions. The remaining channels then wait for a free subscription.
 func (c *Client) Mentions(ctx context.Context, opts MentionOptions) iter.Seq2[Event, error] {
@@ -174,12 +177,29 @@ func (m *mentions) followChannel(ctx context.Context, id string, position *Posit
 		}
 		snapshot := *position
 		m.do(ctx, func() error {
+			skips, err := m.skips(ctx, event)
+			if err != nil {
+				return err
+			}
 			m.inbox.Channels[id] = snapshot
-			if event.PubKey != m.client.PubKey() && !m.yield(event, nil) {
+			if !skips && !m.yield(event, nil) {
 				return errStopped
 			}
 			return nil
 		})
 	}
 	return nil
+}
+
+// skips reports whether a message is the user's own, or has been edited.
+func (m *mentions) skips(ctx context.Context, message Event) (bool, error) {
+	if message.PubKey == m.client.PubKey() {
+		return true, nil
+	}
+	var edit *Event
+	err := m.client.Retry(ctx, IsTemporary, func() (err error) { // as patient as the subscription
+		edit, err = m.client.LatestEdit(ctx, message.ID)
+		return err
+	})
+	return edit != nil, err
 }

@@ -378,6 +378,19 @@ func target(e Event) (id string) {
 	return id
 }
 
+// LatestEdit returns the edit that clients show in place of a message, or nil if it has none.
+func (c *Client) LatestEdit(ctx context.Context, message nostr.ID) (*Event, error) {
+	for edit, err := range c.Events(ctx, Tagged('e', []string{message.String()}, nostr.KindMessageEdit)) {
+		if err != nil {
+			return nil, err
+		}
+		if target(edit) == message.String() {
+			return &edit, nil
+		}
+	}
+	return nil, nil
+}
+
 // EditMessage replaces the text of a message. Unlike publishing [Edit], it also takes effect if
 // there was another edit in the same second, and keeps the attachments that the latest edit has set.
 func (c *Client) EditMessage(ctx context.Context, message *nostr.Event, text string) (Receipt, error) {
@@ -388,16 +401,14 @@ func (c *Client) EditMessage(ctx context.Context, message *nostr.Event, text str
 	if err := c.TagEmoji(ctx, edit); err != nil {
 		return Receipt{}, err
 	}
-	for previous, err := range c.Events(ctx, Tagged('e', []string{message.ID.String()}, nostr.KindMessageEdit)) {
-		if err != nil {
-			return Receipt{}, err
-		}
-		if target(previous) == message.ID.String() {
-			edit.CreatedAt = max(time.Now().Unix(), previous.CreatedAt+1)
-			edit.Tags = slices.AppendSeq(edit.Tags, previous.Tags.All("imeta"))
-			edit.Tags = slices.AppendSeq(edit.Tags, previous.Tags.All("attachments"))
-			break
-		}
+	previous, err := c.LatestEdit(ctx, message.ID)
+	if err != nil {
+		return Receipt{}, err
+	}
+	if previous != nil {
+		edit.CreatedAt = max(time.Now().Unix(), previous.CreatedAt+1)
+		edit.Tags = slices.AppendSeq(edit.Tags, previous.Tags.All("imeta"))
+		edit.Tags = slices.AppendSeq(edit.Tags, previous.Tags.All("attachments"))
 	}
 	return c.Publish(ctx, edit)
 }

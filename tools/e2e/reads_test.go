@@ -26,6 +26,7 @@ var readCases = []testCase{
 	{"floods hide nothing unread", testUnreadFloods},
 	{"empty conversations hide nothing unread", testUnreadEmptyConversations},
 	{"edits and calls are unread", testUnreadEditsAndCalls},
+	{"a bot skips a mention that was edited", testEditedMention},
 	{"threads are followed and unfollowed", testFollow},
 	{"read positions sync privately", testReadSync},
 	{"read positions end with their subject", testReadLifetime},
@@ -432,4 +433,17 @@ func testInvalidReads(t *testing.T, c *e2e.Cluster) {
 	}
 	status, _ := e2e.Get(t, c.Gateway(0), "localhost", user(t, "sam"), "/api/unread?user=other")
 	require.Equal(t, http.StatusBadRequest, status)
+}
+
+func testEditedMention(t *testing.T, c *e2e.Cluster) {
+	f := newReadFixture(t, c)
+	inbox := &sdk.Inbox{Since: time.Now().Add(-time.Minute).Unix()}
+	hidden := f.say(f.toSam())
+	f.mustPublish(f.owner, nostr.KindMessageEdit, nostrtest.Tag("e", hidden.ID.String()), unique())
+	shown := f.say(f.toSam(), nostrtest.CreatedAt(hidden.CreatedAt+1))
+	for message, err := range f.sam.Mentions(t.Context(), sdk.MentionOptions{Inbox: inbox}) {
+		require.NoError(t, err)
+		require.Equal(t, shown.ID, message.ID)
+		break
+	}
 }

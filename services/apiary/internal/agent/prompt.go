@@ -74,9 +74,7 @@ func (t *turn) compose(
 	claimed := t.claim.Turn
 	tags := message.Tags
 	if dir.Session == "" && claimed.Thread != claimed.Prompt {
-		if root, err := t.asAgent.Event(ctx, claimed.Thread); err == nil { // it may have been deleted
-			tags = slices.Concat(tags, root.Tags)
-		}
+		tags = slices.Concat(tags, shownFiles(ctx, t.asAgent, claimed.Thread))
 	}
 	recent, err := conversation(ctx, t.asAgent, message, claimed.Channel)
 	if err != nil {

@@ -305,3 +305,67 @@ func TestClaimTurn_ListsTheChannelsGuests(t *testing.T) {
 	turn := f.ask("alice", f.create("alice", api.AgentSettings{Name: "Helper"}, "team"), "team")
 	require.Equal(t, []nostr.PubKey{nostrtest.PubKey("gina")}, turn.Guests)
 }
+
+const editedNotice = "was edited while it waited"
+
+func (f agentsFixture) edit(author, h string, message nostr.ID, opts ...nostrtest.Option) {
+	f.T.Helper()
+	f.MustSend(author, nostr.KindMessageEdit, h, append(opts, nostrtest.Tag("e", message.String()))...)
+}
+
+func TestPrompt_EndsWithANoticeIfItIsEditedWhileItWaits(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "team", "private")
+	agent := f.create("alice", api.AgentSettings{Name: "Helper"}, "team")
+	for i, queued := range []bool{false, true} {
+		prompt := f.MustSend("alice", nostr.KindChat, "team", mention(agent), nostrtest.Content("deploy prod"))
+		if queued {
+			require.Len(t, f.turns("team"), 1)
+		}
+		f.edit("alice", "team", prompt.ID, mention(agent), nostrtest.Content("deploy staging"))
+		require.Empty(t, f.turns("team"))
+		require.Len(t, f.said("team", editedNotice), i+1, "the harness is offline")
+	}
+}
+
+func TestPrompt_IsNotTriedAgainAfterAnEdit(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "team", "private")
+	agent := f.create("alice", api.AgentSettings{Name: "Helper"}, "team")
+	turn := f.ask("alice", agent, "team")
+	f.edit("alice", "team", turn.Prompt)
+	require.Empty(t, f.said("team", editedNotice))
+	require.False(t, turn.renew().Stop, "a turn that works goes on")
+
+	turn.setCredential(`expires_at = now()`)
+	f.ask("alice", agent, "team") // fails if the edited message is claimed first
+	f.requireSaid(agent, "team", editedNotice)
+}
+
+func TestApproval_IsNotAwaitedForAPromptThatNobodySees(t *testing.T) {
+	t.Parallel()
+	f := newAgentsFixture(t)
+	f.channel("alice", "team", "private")
+	agent := f.create("alice", api.AgentSettings{Name: "Helper"}, "team")
+	wait := func(turn runningTurn) {
+		program, err := f.Bearer(turn.Token)
+		require.NoError(t, err)
+		_, err = api.RequestApproval.Call(t.Context(), program, api.ToolApprovalRequest{Tool: "deploy"})
+		require.NoError(t, err)
+	}
+	turn := f.ask("alice", agent, "team")
+	wait(turn)
+	require.Equal(t, api.TurnOrder{Waiting: true}, turn.renew())
+	f.edit("alice", "team", turn.Prompt)
+	f.requireSaid(agent, "team", editedNotice)
+
+	for _, k := range []nostr.Kind{nostr.KindMessageEdit, nostr.KindDeletion} {
+		turn := f.ask("alice", agent, "team")
+		f.MustSend("alice", k, "team", nostrtest.Tag("e", turn.Prompt.String()))
+		f.SettleAgents()
+		wait(turn)
+		require.True(t, turn.renew().Stop, k)
+	}
+}

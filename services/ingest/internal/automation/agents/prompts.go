@@ -164,10 +164,18 @@ func (s *Server) scan(ctx context.Context, community tenant.ID) error {
 		}
 		return err
 	})
-	if err != nil || len(prompts) == 0 {
+	if err == nil && len(prompts) > 0 {
+		err = s.enqueueAll(ctx, community, page, prompts)
+	}
+	if err != nil {
 		return err
 	}
-	_, err = s.DB.ModifyActive(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
+	return s.endEdited(ctx, community, page)
+}
+
+// enqueueAll queues the prompts that are in a part of the log, and advances the cursor past it.
+func (s *Server) enqueueAll(ctx context.Context, community tenant.ID, page logRange, prompts []prompt) error {
+	_, err := s.DB.ModifyActive(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
 		tag, err := sqlAdvance(community, page.After, page.Until).Exec(ctx, tx.Conn)
 		if err != nil || tag.RowsAffected() == 0 { // another replica was faster
 			return err

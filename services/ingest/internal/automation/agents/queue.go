@@ -51,6 +51,7 @@ const (
 	undelivered  notice = "reply_rejected"
 	outOfChannel notice = "left_channel"
 	corrected    notice = "corrected"
+	edited       notice = "edited"
 	revoked      notice = "revoked"
 	// failed has no text, because the harness reports the error with its reply.
 	failed notice = "failed"
@@ -76,6 +77,7 @@ var noticeTexts = map[notice]string{
 	overChain:    "I stopped, because this request has used up the token budget for handoffs.",
 	tooMany:      "You have sent me too many prompts. Try again later.",
 	corrected:    "I stopped here to read your next message.",
+	edited:       "I stopped, because this request was edited while it waited. Ask me again in a new message.",
 	revoked:      "I cannot answer, because I am being removed from this workspace.",
 	stopped:      "Stopped.",
 	abandoned:    fmt.Sprintf("I gave up after %d attempts. Ask my owner to check on me.", maxAttempts),

@@ -287,7 +287,10 @@ func (s *Server) start(ctx context.Context, tx *txn.Tx, runner string, share int
 		return nil, err
 	}
 	t := next[0]
-	reason, err := t.refusal(ctx, tx.Reader, false)
+	reason, err := t.withdrawal(ctx, tx.Reader)
+	if err == nil && reason == "" {
+		reason, err = t.refusal(ctx, tx.Reader, false)
+	}
 	switch {
 	case err != nil:
 		return nil, err
@@ -335,6 +338,11 @@ func (s *Server) renew(ctx context.Context, c httpapi.Caller, in api.TurnRenewal
 		}
 		if _, err := credential.TurnChannels(ctx, r, t.Credential); err != nil {
 			return err
+		}
+		if t.Waiting { // the approver judges the request by the prompt that the thread shows
+			if reason, err = t.withdrawal(ctx, r); err != nil || reason != "" {
+				return err
+			}
 		}
 		out.Waiting = t.Waiting
 		if out.Yield, err = t.mustYield(ctx, r); err != nil {
