@@ -43,6 +43,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			env.Checks["object-store"] = s.checkObjectStore
 			env.Status.Probes["object-store"] = s.probeObjectStore
 			env.Status.Probes["store-owner"] = s.probeOwner
+			env.Status.Probes["deletion"] = s.probeDeletion
 			env.Status.Probes["files"] = probeSample(s.catalog.HasDamagedFiles,
 				"uploaded files are missing from the object store, or have the wrong size")
 			env.Status.Probes["repositories"] = probeSample(s.catalog.HasDamagedPacks,

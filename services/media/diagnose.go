@@ -79,6 +79,19 @@ func (s *Service) probeOwner(ctx context.Context) ([]*clusterstatus.Finding, err
 	return nil, err
 }
 
+// probeDeletion is a clusterstatus.Probe that reports objects that should have been deleted a day ago. The
+// problem has no count, so that the findings of all replicas can be merged.
+func (s *Service) probeDeletion(ctx context.Context) ([]*clusterstatus.Finding, error) {
+	totals, err := s.catalog.Totals(ctx)
+	if err != nil || totals.Overdue == 0 {
+		return nil, err
+	}
+	return []*clusterstatus.Finding{clusterstatus.Warning(
+		"deleted files should have left the object store more than a day ago",
+		"End any backup, restore or move that hangs. Otherwise, see the checks store-owner, object-store and clock, "+
+			`and search media's log for the job "garbage".`)}, nil
+}
+
 // checkObjectStore reports a wrong bucket or credentials without writing anything.
 func (s *Service) checkObjectStore(ctx context.Context) error {
 	for _, err := range s.catalog.Objects.List(ctx, probeDir) {

@@ -76,6 +76,7 @@ type Service struct {
 	gitTimeout      time.Duration
 	stored, garbage metric.Int64Gauge
 	waiting, shared metric.Int64Gauge
+	overdue         metric.Int64Gauge
 
 	watcher  collector.Watcher // owned by watchStore
 	isShared bool              // owned by watchStore
@@ -115,7 +116,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("create git cache: %w; set --data to a writable directory", err)
 	}
 	checker := members.New(s.catalog, deps.Agents)
-	var errs [8]error
+	var errs [9]error
 	s.blobs, errs[0] = server.New(cfg.Config, server.Deps{
 		Catalog: s.catalog, Spool: uploads, Members: checker, Log: deps.Log, Meter: deps.Meter,
 	})
@@ -134,6 +135,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		metric.WithDescription("Bytes of deleted files and packs that the object store still holds."))
 	s.shared, errs[7] = deps.Meter.Int64Gauge("apiary_media_store_shared",
 		metric.WithDescription("1 if deletion is off because another database has used the object store."))
+	s.overdue, errs[8] = deps.Meter.Int64Gauge("apiary_media_overdue_objects",
+		metric.WithDescription("Objects in the whole cluster that have been due for deletion for more than a day."))
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, err
 	}
@@ -214,6 +217,7 @@ func (s *Service) recordTotals(ctx context.Context) error {
 	s.stored.Record(ctx, totals.Bytes)
 	s.waiting.Record(ctx, totals.WaitingBytes)
 	s.garbage.Record(ctx, totals.Garbage)
+	s.overdue.Record(ctx, totals.Overdue)
 	return nil
 }
 

@@ -177,6 +177,8 @@ func TestDatabaseCopy_DeletesNothingFromTheOriginal(t *testing.T) {
 		s.requireIntact(s.original)
 		require.Contains(s, s.diagnose(s.original), "--take-ownership")
 		require.Contains(s, s.diagnose(staging), "--take-ownership")
+		require.Contains(s, s.diagnose(staging), "more than a day ago")
+		require.NotContains(s, s.diagnose(s.original), "more than a day ago")
 	})
 }
 

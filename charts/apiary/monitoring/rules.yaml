@@ -320,6 +320,14 @@ groups:
         annotations:
           summary: "Two databases have used one object store. Stop the copy, and run 'apiary objects --take-ownership' on the original."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryobjectstoreshared
+      # After a long outage, the collector needs some time to catch up.
+      - alert: ApiaryDeletionOverdue
+        expr: max by (relay) (apiary_media_overdue_objects{relay!=""}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Deleted files should have left the object store more than a day ago."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarydeletionoverdue
       # A ratio would hide one broken repository among the healthy ones.
       - alert: ApiaryGitErrors
         expr: sum by (relay, operation) (increase(apiary_media_git_duration_seconds_count{relay!="", result="failed"}[1h])) > 3

@@ -382,6 +382,19 @@ tests:
         eval_time: 8m
         exp_samples:
           - {labels: '{alertname="ApiaryObjectStoreShared"}', value: 1}
+  - name: objects stay overdue in one relay, and are deleted in another
+    interval: 1m
+    input_series:
+      - {series: 'apiary_media_overdue_objects{relay="stuck"}', values: 3x40}
+      - {series: 'apiary_media_overdue_objects{relay="late"}', values: 900x10 0x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="ApiaryDeletionOverdue"}', value: 1}
   - name: disks that are small, quiet, and filling quickly
     interval: 1m
     input_series:

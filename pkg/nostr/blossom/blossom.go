@@ -96,4 +96,7 @@ type Usage struct {
 	Bytes  int64        `json:"bytes"`
 	Quota  int64        `json:"quota"`          // bytes; 0 is unlimited
 	Keys   []Usage      `json:"keys,omitempty"` // a community's largest users, in descending order
+	// WaitingBytes is the size of a community's deleted files and Git packs, which the relay keeps for seven days.
+	// It does not count toward Bytes, but uploads are refused once it reaches Quota.
+	WaitingBytes int64 `json:"waiting_bytes,omitempty"`
 }

@@ -24,7 +24,10 @@ const (
 	// claimsDir holds an object named RANK.HISTORY for each claim.
 	claimsDir = usersDir + "/claims/"
 	// revokedDir holds the claims of the databases that the operator did not name as the owner.
-	revokedDir = usersDir + "/revoked/"
+	revokedDir = usersDir + "/disowned/"
+	// legacyRevokedDir is the revokedDir of 0.8.0, which records no conflict once it finds its claim there.
+	// Nothing is added to it, so that a running 0.8.0 is only outranked, and objects.
+	legacyRevokedDir = usersDir + "/revoked/"
 	// conflictKey exists from the time of such a proof until the operator names the owner.
 	conflictKey = usersDir + "/conflict"
 )
@@ -40,7 +43,7 @@ const (
 
 // SharedRemedy tells the operator what to do about ErrShared.
 const SharedRemedy = `Give the copy its own store, or stop it. ` +
-	`Then run "apiary objects --take-ownership" with the database that keeps this store.`
+	`Then run "apiary objects --take-ownership" with production's database, and never with the copy.`
 
 var (
 	// ErrShared means that this database deletes nothing until the operator names it as the owner.
@@ -80,7 +83,7 @@ func (c Collector) list(ctx context.Context) (u users, err error) {
 			return u, fmt.Errorf("list the users of the object store: %w", err)
 		case key == conflictKey:
 			u.conflict = true
-		case dir == revokedDir:
+		case dir == revokedDir, dir == legacyRevokedDir:
 			u.revoked = append(u.revoked, name)
 		case dir == claimsDir && history == strconv.FormatInt(u.history, 10):
 			u.rank = max(u.rank, rank)
@@ -96,22 +99,23 @@ func (c Collector) list(ctx context.Context) (u users, err error) {
 	return u, err
 }
 
-// announce claims the store if this history has not, and records a conflict if it is outranked. It
-// returns ErrShared if the store has a conflict or another owner.
+// announce claims the store if this history has not, and records a conflict if it is outranked or
+// revoked. A database that still runs so stops the owner, who may have been named by mistake. It
+// returns ErrShared if the store has a conflict.
 func (c Collector) announce(ctx context.Context) (users, error) {
 	for range maxClaims {
 		u, err := c.list(ctx)
 		switch {
 		case err != nil:
 			return u, err
-		case len(u.revoked) > 0, u.conflict && u.rank > 0:
+		case u.conflict && u.rank > 0:
 			return u, ErrShared
-		case u.rank > u.otherRank:
+		case u.rank > u.otherRank && len(u.revoked) == 0:
 			return u, nil
 		}
 		// An equal rank proves nothing, because a claim can arrive after its history has ended.
 		outranked := u.rank > 0 && u.rank < u.otherRank
-		if err := c.claim(ctx, u, outranked); err != nil {
+		if err := c.claim(ctx, u, outranked || len(u.revoked) > 0); err != nil {
 			return u, fmt.Errorf("claim the object store: %w", err)
 		}
 	}
@@ -159,7 +163,8 @@ func (c Collector) CheckShared(ctx context.Context) error {
 }
 
 // TakeOwnership ends a conflict in favor of this database. The others never delete from the store
-// again, even after a restart, unless they take it back.
+// again, even after a restart, unless they take it back. If one of them runs, the conflict returns
+// before this database deletes anything.
 func (c Collector) TakeOwnership(ctx context.Context) error {
 	u, err := c.list(ctx)
 	if err != nil {
@@ -180,8 +185,10 @@ func (c Collector) TakeOwnership(ctx context.Context) error {
 	if err := c.claim(ctx, u, false); err != nil {
 		return err
 	}
-	if err := c.remove(ctx, revokedDir, u.revoked); err != nil {
-		return err
+	for _, dir := range []string{revokedDir, legacyRevokedDir} {
+		if err := c.remove(ctx, dir, u.revoked); err != nil {
+			return err
+		}
 	}
 	return c.Store.Delete(ctx, conflictKey)
 }

@@ -82,6 +82,8 @@ const (
 	actionStarted  = "backup.started"
 	actionRestored = "backup.restored"
 	actionMoved    = "community.moved"
+	actionDeleted  = "community.objects_deleted"
+	actionClaimed  = "store.claimed"
 )
 
 func auditRecord(c Community, action string, snapshot time.Time) *busv1.AuditRecord {

@@ -5,12 +5,16 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"strconv"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore/collector"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
 const (
@@ -39,6 +43,12 @@ SELECT coalesce(
 	sqlNextWaiting = `
 SELECT EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND legal_hold), ARRAY(
     SELECT object_key FROM media.waiting_objects WHERE community_id = $1 AND object_key > $2 ORDER BY 1 LIMIT 100)`
+
+	// Returns whether community $1 has an audit log, and the number and size of its waiting objects.
+	sqlWaitingOf = `
+SELECT EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND deleting_at IS NULL),
+    count(*)::text, coalesce(sum(quota_bytes), 0)::text
+FROM media.waiting_objects WHERE community_id = $1`
 
 	sqlRequestRewrite = `
 UPDATE media.repositories SET rewritten_at = NULL, repack_at = now() WHERE community_id = $1 AND name = $2`
@@ -116,6 +126,11 @@ func (r *Relay) DeleteWaiting(ctx context.Context, community string, pause func(
 		if held {
 			return total, fault.New(fault.Restricted, community+" is under a legal hold; turn off legal_hold first")
 		}
+		if last == "" && len(keys) > 0 {
+			if err := r.recordDeletion(ctx, id); err != nil {
+				return total, err
+			}
+		}
 		deleted, err := watcher.Delete(ctx, keys)
 		total += deleted
 		if err != nil || len(keys) == 0 {
@@ -123,6 +138,33 @@ func (r *Relay) DeleteWaiting(ctx context.Context, community string, pause func(
 		}
 		last = keys[len(keys)-1]
 	}
+}
+
+// recordDeletion audits an early deletion before it begins, so that no interruption can hide it.
+func (r *Relay) recordDeletion(ctx context.Context, community tenant.ID) error {
+	if err := r.Collector().Check(ctx); err != nil { // a refusal is no deletion
+		return err
+	}
+	var hasLog bool
+	var objects, bytes string
+	if err := r.DB.QueryRow(ctx, sqlWaitingOf, community).Scan(&hasLog, &objects, &bytes); err != nil {
+		return err
+	}
+	record := &busv1.AuditRecord{
+		Action: actionDeleted, ObjectType: "community", Details: map[string]string{"objects": objects, "bytes": bytes},
+	}
+	if hasLog { // the audit service copies the record to the relay-wide log
+		record.Community = int64(community)
+	} else {
+		record.ObjectId = strconv.FormatInt(int64(community), 10)
+	}
+	return r.audit(ctx, record)
+}
+
+func (r *Relay) audit(ctx context.Context, record *busv1.AuditRecord) error {
+	return postgres.InTx(ctx, r.DB, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		return commitlog.AppendAudit(ctx, tx, record)
+	})
 }
 
 // RequestRewrite makes the media service repack a whole repository, even if it has done so this week.
@@ -141,6 +183,9 @@ func (r *Relay) RequestRewrite(ctx context.Context, community, repository string
 // TakeOwnership names this database as the one that deletes from the object store.
 func (r *Relay) TakeOwnership(ctx context.Context) error {
 	if _, err := r.schema(ctx); err != nil {
+		return err
+	}
+	if err := r.audit(ctx, &busv1.AuditRecord{Action: actionClaimed, ObjectType: "store"}); err != nil {
 		return err
 	}
 	return r.Collector().TakeOwnership(ctx)

@@ -69,6 +69,16 @@ func TestRemoveLeavers_LeavesOnlyConversationsAndTheBan(t *testing.T) {
 	f.ageBans(2)
 	require.Equal(t, []int{1, 0, 0}, seats())
 	require.Equal(t, policy.Banned, f.post("bob", direct))
+	ended := map[string]string{}
+	for _, r := range f.AuditRecords() {
+		if r.GetAction() == "member.removed" {
+			ended[r.GetObjectId()] = r.GetDetails()["seats"]
+		}
+	}
+	require.Equal(t, map[string]string{
+		nostrtest.PubKey("bob").String():        "hall:owner deleted:owner",
+		nostrtest.PubKey("member bot").String(): "hall:member",
+	}, ended)
 	f.must("second", nostr.KindJoinRequest, hall, code)
 	f.must("carol", nostr.KindPutUser, hall, storetest.P("carol"), nostrtest.Tag("role", "owner"))
 

@@ -53,6 +53,9 @@ func (c *Catalog) Usage(ctx context.Context, community tenant.ID) (blossom.Usage
 	if err != nil {
 		return usage, err
 	}
+	if usage.WaitingBytes, err = sqlWaitingBytes(community).One(ctx, c.DB); err != nil {
+		return usage, err
+	}
 	usage.Keys, err = sqlTopKeys(community).All(ctx, c.DB)
 	for i := range usage.Keys {
 		usage.Keys[i].Quota = c.KeyQuota
@@ -66,15 +69,21 @@ type Totals struct {
 	Bytes, WaitingBytes int64
 	// Garbage is the number of objects that are uncommitted, or due for deletion.
 	Garbage int64
+	// Overdue is the number of objects that have been due for more than a day.
+	Overdue int64
 }
 
+// sqlTotals finds overdue objects by the wall clock, because a confirmed time that stands still is one cause.
 var sqlTotals = stmt.Query1[time.Duration, Totals](`
 SELECT coalesce(sum(bytes), 0) AS bytes,
     (SELECT coalesce(sum(bytes) FILTER (WHERE pubkey = ''), 0) FROM media.waiting_usage) AS waiting_bytes,
     (SELECT count(*) FROM media.garbage) + (SELECT count(*) FROM media.waiting_objects
-        WHERE due_at <= (SELECT public.confirmed_now() + $1::interval)) AS garbage
+        WHERE due_at <= (SELECT public.confirmed_now() + $1::interval)) AS garbage,
+    (SELECT count(*) FROM media.garbage WHERE due_at < now() - interval '24 hours')
+        + (SELECT count(*) FROM media.waiting_objects WHERE due_at <= (SELECT now() + $1::interval)
+            AND coalesce(first_due_at, due_at) < now() - interval '24 hours') AS overdue
 FROM media.communities`, stmt.Scans("communities", "garbage", "waiting_usage"), stmt.Uses("waiting_objects_due"),
-	stmt.CrossesCommunities("waiting_objects"))
+	stmt.CrossesCommunities("waiting_objects"), stmt.WallClock("only reports"))
 
 // Totals returns the current totals.
 func (c *Catalog) Totals(ctx context.Context) (Totals, error) {

@@ -36,7 +36,8 @@ SELECT object_key, media.community_of(object_key), NULL, 0,
 FROM expired ON CONFLICT DO NOTHING`, stmt.Uses("garbage_due"))
 
 var sqlLeaseWaiting = stmt.Query2[time.Duration, int, string](`
-UPDATE media.waiting_objects SET due_at = public.confirmed_now() + $1::interval
+UPDATE media.waiting_objects SET due_at = public.confirmed_now() + $1::interval,
+    first_due_at = coalesce(first_due_at, due_at)
 WHERE object_key = ANY (ARRAY(
     SELECT object_key FROM media.waiting_objects WHERE due_at <= (SELECT public.confirmed_now())
     ORDER BY due_at LIMIT $2 FOR UPDATE SKIP LOCKED))
@@ -45,7 +46,7 @@ RETURNING object_key`, stmt.Uses("waiting_objects_due"),
 
 // sqlResetWaiting starts the whole delay again for a deadline that is more than $1 too late.
 var sqlResetWaiting = stmt.Exec1[time.Duration](`
-UPDATE media.waiting_objects SET due_at = (SELECT media.deletion_time())
+UPDATE media.waiting_objects SET due_at = (SELECT media.deletion_time()), first_due_at = NULL
 WHERE due_at > (SELECT media.deletion_time() + $1::interval)`, stmt.Uses("waiting_objects_due"),
 	stmt.CrossesCommunities("waiting_objects"))
 

@@ -2,12 +2,14 @@ package server_test
 
 import (
 	"context"
+	"io/fs"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
+	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore/collector"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
@@ -204,29 +206,88 @@ func TestCollect_StopsUntilTheOwnerIsNamed(t *testing.T) {
 		}
 
 		require.NoError(t, original.catalog.Collector().TakeOwnership(t.Context()))
-		staging.startHistory()
-		require.ErrorIs(t, staging.watch(), collector.ErrShared)
-		require.Len(t, staging.collect(), 2)
 		require.NoError(t, original.watch())
 		require.Equal(t, kept, original.collect())
+		staging.startHistory()
+		require.ErrorIs(t, staging.watch(), collector.ErrShared, "the original may be down")
+		require.Equal(t, kept, staging.collect())
 		alice.get("kept").is(200)
 
 		require.NoError(t, staging.catalog.Collector().TakeOwnership(t.Context()))
-		require.ErrorIs(t, original.watch(), collector.ErrShared)
-		require.NoError(t, staging.watch())
+		require.NoError(t, staging.watch(), "the original has stopped")
 		require.Empty(t, staging.collect())
 	})
 }
 
-func TestTakeOwnership_BeforeAConflictLetsTheOriginalObject(t *testing.T) {
+func TestTakeOwnership_DeletesNothingWhileTheOriginalRuns(t *testing.T) {
 	original := newFixture(t)
 	require.NoError(t, original.watch())
 	staging := original.copy()
-	require.NoError(t, staging.catalog.Collector().TakeOwnership(t.Context()))
-	require.ErrorIs(t, original.watch(), collector.ErrShared)
-	require.ErrorIs(t, staging.watch(), collector.ErrShared)
+	copied := staging.catalog.Collector()
+	requireObjection := func() {
+		t.Helper()
+		require.NoError(t, copied.TakeOwnership(t.Context()))
+		require.ErrorIs(t, copied.Check(t.Context()), collector.ErrWatching)
+		require.ErrorIs(t, original.watch(), collector.ErrShared)
+		require.ErrorIs(t, staging.watch(), collector.ErrShared)
+	}
+	requireObjection() // before any conflict
+	requireObjection()
+	for key := range original.catalog.Objects.List(t.Context(), "users/revoked") {
+		require.Fail(t, "an original that runs 0.8.0 would stay silent", key)
+	}
 
-	require.NoError(t, staging.catalog.Collector().TakeOwnership(t.Context()))
-	require.ErrorIs(t, original.watch(), collector.ErrShared)
+	// The copy becomes the sole user during an outage, which removes the original's claims.
+	require.NoError(t, copied.TakeOwnership(t.Context()))
 	require.NoError(t, staging.watch())
+	require.ErrorIs(t, original.watch(), collector.ErrShared)
+	requireObjection()
+
+	require.NoError(t, original.catalog.Collector().TakeOwnership(t.Context()))
+	require.NoError(t, original.watch())
+}
+
+func TestTakeOwnership_UndoesARevocationByThePreviousRelease(t *testing.T) {
+	f := newFixture(t)
+	require.NoError(t, f.watch())
+	var claim string
+	require.NoError(t, f.db.QueryRow(t.Context(), `SELECT name FROM media.store_claims`).Scan(&claim))
+	require.NoError(t, f.catalog.Objects.Put(t.Context(), "users/revoked/"+claim, strings.NewReader(""), 0))
+	require.ErrorIs(t, f.watch(), collector.ErrShared)
+	require.NoError(t, f.catalog.Collector().TakeOwnership(t.Context()))
+	require.NoError(t, f.watch())
+}
+
+type undeletableStore struct{ objstore.Store }
+
+func (undeletableStore) Delete(context.Context, string) error { return fs.ErrPermission }
+
+func TestTotals_CountObjectsThatAreADayOverdue(t *testing.T) {
+	f := newFixture(t)
+	overdue := func() int64 {
+		totals, err := f.catalog.Totals(t.Context())
+		require.NoError(t, err)
+		return totals.Overdue
+	}
+	alice := f.user(openHost, "alice")
+	alice.putAndDelete("deleted")
+	alice.abandonUpload()
+	f.exec(`UPDATE media.waiting_objects SET due_at = now() - interval '23 hours'`)
+	require.Zero(t, overdue())
+	for _, table := range []string{"media.waiting_objects", "media.garbage"} {
+		f.exec(`UPDATE ` + table + ` SET due_at = now() - interval '25 hours'`)
+	}
+	require.EqualValues(t, 2, overdue())
+
+	store := f.catalog.Objects
+	f.catalog.Objects = undeletableStore{store}
+	for range 2 {
+		_, err := f.catalog.Collect(t.Context())
+		require.ErrorIs(t, err, fs.ErrPermission)
+		require.EqualValues(t, 2, overdue(), "a failed attempt postpones only the next one")
+		f.exec(`UPDATE media.waiting_objects SET due_at = now()`)
+	}
+	f.catalog.Objects = store
+	require.Empty(t, f.collectDue())
+	require.Zero(t, overdue())
 }

@@ -17,10 +17,10 @@ export function Storage() {
   );
 }
 
-function Report({ blobs, bytes, quota, keys }: Usage) {
+function Report({ blobs, bytes, quota, keys, waiting_bytes: waiting = 0 }: Usage) {
   return (
     <>
-      <SimpleGrid cols={2}>
+      <SimpleGrid cols={{ base: 2, sm: 3 }}>
         <Stat label="Used" value={formatBytes(bytes)}>
           {quota > 0 && <Progress my={6} aria-label="Quota used" value={(100 * bytes) / quota} />}
           <Text size="xs" c="dimmed">
@@ -28,6 +28,12 @@ function Report({ blobs, bytes, quota, keys }: Usage) {
           </Text>
         </Stat>
         <Stat label="Files" value={formatNumber(blobs)} />
+        <Stat label="Waiting for deletion" value={formatBytes(waiting)}>
+          <Text size="xs" c="dimmed">
+            Deleted files and Git history stay for seven days.
+            {quota > 0 && ` Uploads stop if they reach ${formatBytes(quota)}.`}
+          </Text>
+        </Stat>
       </SimpleGrid>
       {keys ? (
         <>

@@ -14,6 +14,9 @@ import { Async } from "../ui/states";
 
 const pageSize = 20;
 
+const filesWarning =
+  "Files that its author uploaded can be lost with it, even if a newer version links to them. Upload those again first.";
+
 interface Props {
   channel: Channel;
   onPick(version: Event): void;
@@ -31,11 +34,11 @@ export function Versions({ channel, onPick, onDeleted }: Props) {
     before_id: previous?.at(-1)?.id,
   });
   const result = useSWRInfinite(filterAfter, (filter) => query(filter));
-  const remove = (version: Event) =>
-    confirmDelete(version, "version", () => {
-      onDeleted();
-      void result.mutate();
-    });
+  const refresh = () => {
+    onDeleted();
+    void result.mutate();
+  };
+  const remove = (version: Event) => confirmDelete(version, "version", refresh, filesWarning);
   return (
     <Async result={result}>
       {(pages) => (

@@ -48,13 +48,14 @@ const referenceTo = (message: Event) => [
   ["e", message.id],
 ];
 
-export function confirmDelete(message: Event, noun = "message", onDeleted?: () => void) {
+export function confirmDelete(message: Event, noun = "message", onDeleted?: () => void, warning?: string) {
+  const undo =
+    message.pubkey === me()
+      ? "This cannot be undone."
+      : "The server's operator can restore it for 30 days, unless your own agent wrote it.";
   openForm({
     title: `Delete this ${noun}?`,
-    body:
-      message.pubkey === me()
-        ? "It will be removed for everyone. This cannot be undone."
-        : "It will be removed for everyone. The server's operator can restore it for 30 days, unless your own agent wrote it.",
+    body: ["It will be removed for everyone.", undo, warning].filter(Boolean).join(" "),
     submit: "Delete",
     destructive: true,
     onSubmit: () =>

@@ -188,6 +188,10 @@ func (c *mediaUsageCmd) Run(ctx context.Context, env command.Env) error {
 		for _, key := range usage.Keys {
 			rows = append(rows, row(key.PubKey.String(), key))
 		}
+		if usage.WaitingBytes > 0 {
+			env.Notef("deleted files take another %s for up to seven days; uploads stop if that reaches the quota",
+				humanize.IBytes(uint64(usage.WaitingBytes)))
+		}
 		return env.Table(usage, rows)
 	})
 }

@@ -74,7 +74,7 @@ func takeOwnership(ctx context.Context, env command.Env, relay *backup.Relay) er
 		return fmt.Errorf("take ownership of the object store: %w", err)
 	}
 	return env.Print(command.Fields{"status": "owner"},
-		"this database owns the object store; deletion resumes in two minutes")
+		"this database owns the object store; deletion resumes in two minutes, unless the other database still runs")
 }
 
 // compare fails if an object is missing.

@@ -55,6 +55,13 @@ INSERT INTO media.packs VALUES (1, 'site', 'blobs/1/kept', 1, '', 1), (1, 'site'
 		cli.prints("objects --delete-waiting --community "+community, "deleted 1 waiting")
 	}
 	cli.prints("objects", "2 objects stored, 0 orphaned, 0 missing")
+	audited := func(community, action string) int64 {
+		return exec(`SELECT FROM commitlog.audit_records
+WHERE community_id = ` + community + ` AND position('` + action + `'::bytea IN records) > 0`)
+	}
+	require.EqualValues(t, 1, audited("0", "store.claimed"))
+	require.EqualValues(t, 1, audited("1", "community.objects_deleted"), "a refusal is no deletion")
+	require.EqualValues(t, 2, audited("0", "community.objects_deleted"), "these communities have no log")
 
 	cli.fails("objects --repack other --community one.example", "no repository named other")
 	cli.run("objects --repack site --community one.example")

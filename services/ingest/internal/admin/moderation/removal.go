@@ -36,6 +36,16 @@ var sqlMemberAgents = stmt.Query2[tenant.ID, nostr.PubKey, nostr.PubKey](`
 SELECT a.pubkey FROM ingest.agents a CROSS JOIN ingest.community_members_by_pubkey($1, a.pubkey) AS m
 WHERE a.owner = $2 AND a.community_id = $1`, stmt.Uses("agents_owner"))
 
+// sqlSeats returns the channels that a removal takes from key $2, such as "general:member plans:owner". It has
+// their IDs and no names, because the audit log shows admins only that much of a private channel (P5).
+var sqlSeats = stmt.Query2[tenant.ID, nostr.PubKey, string](`
+SELECT coalesce(string_agg(c.h || ':' || m.role, ' ' ORDER BY c.id), '') AS seats
+FROM (SELECT channel_id, role FROM ingest.channel_members WHERE community_id = $1 AND pubkey = $2
+    UNION ALL
+    SELECT channel_id, role FROM ingest.hidden_members WHERE community_id = $1 AND pubkey = $2) AS m
+JOIN ingest.channels_by_id($1, m.channel_id) AS c ON c.type <> 'dm'`,
+	stmt.Uses("channel_members_pubkey", "hidden_members_pubkey"))
+
 var sqlRecordRemoval = stmt.Exec3[tenant.ID, nostr.PubKey, policy.Role](`
 UPDATE ingest.banned_pubkeys SET kept_since = NULL, former_rank = coalesce(nullif($3::text, ''), former_rank)
 WHERE community_id = $1 AND pubkey = $2`)
@@ -93,12 +103,16 @@ func removeKey(ctx context.Context, tx *txn.Tx, key nostr.PubKey, role policy.Ro
 	if err := account.FollowOwnership(ctx, tx, key, role, ""); err != nil {
 		return err
 	}
+	seats, err := sqlSeats(tx.Community, key).One(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("read seats: %w", err)
+	}
 	// A removal by someone else would end the channels' invites. Those are all newer than the ban.
 	tx.Actor = key
-	err := membership.Remove(ctx, tx, key)
+	err = membership.Remove(ctx, tx, key)
 	tx.Actor = nostr.PubKey{}
-	if tx.Effects.Access.Community { // unset if the key had no membership, as a revoked agent has none
-		tx.Audit(audit.MemberRemoved, audit.User(key).With("cause", "ban").With("role", string(role)))
+	if role != "" || seats != "" { // a revoked agent has no membership
+		tx.Audit(audit.MemberRemoved, audit.User(key).With("cause", "ban").With("role", string(role)).With("seats", seats))
 	}
 	return err
 }
