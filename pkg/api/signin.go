@@ -115,6 +115,9 @@ type SignInFinished struct {
 type Provider struct {
 	// Issuer is the provider's URL, exactly as it appears in ID tokens.
 	Issuer string `json:"issuer"`
+	// ConfirmIssuer repeats a new Issuer, to confirm that the accounts at the current one stay behind. Without it,
+	// such a change fails with accounts_stranded. It is never returned.
+	ConfirmIssuer string `json:"confirm_issuer,omitempty"`
 	// ClientID can change only with the operator's approval once the issuer has accounts here. See the
 	// setting approved_client_id.
 	ClientID string `json:"client_id"`

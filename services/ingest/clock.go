@@ -30,6 +30,7 @@ var resets = []clock.Reset{
 	clock.Limit("ingest.leases", "until", account.MaxLease),
 	clock.Due("ingest.people", "renew_at", account.RenewalInterval),
 	clock.Limit("ingest.people", "signed_in_at", 0),
+	clock.Limit("ingest.people", "moved_at", 0),
 	credential.Redate,
 	clock.Due("ingest.credentials", "access_until", api.AccessTokenTTL),
 	clock.Limit("ingest.credentials", "last_used_at", 0),

@@ -253,7 +253,12 @@ func followsNewProvider(d *declaredCompany) {
 	d.provider = oidctest.New(d)
 	d.spec.SignIn.Issuer = d.provider.URL
 	d.spec.SignIn.ClientSecret = d.provider.Settings().ClientSecret
+	require.ErrorContains(d, errOf(d.tryApply()), "would strand the accounts")
+	require.NoError(d, d.enter(d.key("ada")))
+	require.Equal(d, "owner", d.role("ada"))
+	confirmIssuer(d.spec.SignIn)
 	d.apply("updated")
+	d.apply("unchanged")
 	require.ErrorContains(d, d.enter(d.key("ada")), lapsedMessage)
 	require.Equal(d, "member", d.join("ada", "staff"), "the key must not bring its role to the new issuer")
 

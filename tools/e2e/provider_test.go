@@ -108,7 +108,10 @@ func keepsAccountsFromNewClient(co *company) {
 
 	require.NoError(co, errOf(api.RemoveProvider.Call(co.Context(), co.as(co.owner), api.Empty{})))
 	requireRefused(other)
-	co.configure(func(p *api.Provider) { *p = oidctest.New(co).Settings() })
+	co.configure(func(p *api.Provider) {
+		*p = oidctest.New(co).Settings()
+		confirmIssuer(p)
+	})
 	requireRefused(other)
 	co.configure(original)
 

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
 )
 
@@ -132,6 +133,8 @@ func letsOnlyOwnersConfigure(co *company) {
 		"exempt_key must be")
 }
 
+func confirmIssuer(p *api.Provider) { p.ConfirmIssuer = p.Issuer }
+
 // The owner connects a provider of their own, in which they can sign in as anyone.
 func keepsKeysFromNewIssuer(co *company) {
 	victim, mover := co.signIn("victim"), co.signIn("mover")
@@ -139,7 +142,8 @@ func keepsKeysFromNewIssuer(co *company) {
 	prepared := co.begin(co.key("thief"), false, "victim") // stands for a code that the new provider intercepts
 
 	co.provider = oidctest.New(co)
-	co.configure(func(*api.Provider) {})
+	requireRefusal(co.T, co.save(func(*api.Provider) {}), http.StatusConflict, errcode.AccountsStranded)
+	co.configure(confirmIssuer)
 	require.ErrorContains(co, co.enter(victim), lapsedMessage)
 	require.NotEqual(co, victim.PubKey(), co.signIn("victim").PubKey())
 
@@ -150,7 +154,7 @@ func keepsKeysFromNewIssuer(co *company) {
 	require.ErrorContains(co, err, "a key that you hold")
 
 	co.provider = honest
-	co.configure(func(*api.Provider) {})
+	co.configure(confirmIssuer)
 	_, err = co.finish(co.key("thief"), prepared)
 	require.ErrorContains(co, err, "was started elsewhere")
 	require.Equal(co, victim.PubKey(), co.signIn("victim").PubKey())

@@ -2253,6 +2253,22 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /operator/communities/move-accounts:
+    post:
+      operationId: MoveAccounts
+      tags: [signin_move]
+      summary: Gives company accounts another issuer, before or after the community changes to it
+      description: 'People keep their keys, bans and deactivations, and are signed out. It commits 25 accounts at a time, so repeat a call that fails. The gateway waits for it for only a minute. Caller: operator. Maximum body: 8192 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/AccountMove'}}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/MovedAccounts'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /operator/communities/offboard:
     post:
       operationId: OffboardMember
@@ -3012,6 +3028,25 @@ components:
       type: object
       required: [community_id, keys, account]
       description: AccountExport is the first part of a person's export.
+    AccountMove:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        from:
+          type: string
+          description: from and to are different issuers, exactly as they appear in ID tokens. to need not exist.
+        to: {type: string}
+        same_subjects:
+          type: boolean
+          description: same_subjects moves every account of from, with its subject and its SCIM user.
+        pairs:
+          items: {$ref: '#/components/schemas/SubjectPair'}
+          type: array
+          description: pairs moves the accounts that it names. Their SCIM users are matched again at the next sign-in.
+        dry_run: {type: boolean, description: dry_run changes nothing.}
+      type: object
+      required: [from, to]
+      description: AccountMove selects accounts, with either SameSubjects or Pairs.
     Activity:
       properties: {active: {type: boolean}}
       type: object
@@ -3456,6 +3491,7 @@ components:
         - deletion_conflict
         - no_members
         - sign_in_enforced
+        - accounts_stranded
         - declared
         - clock_skew
         - banned
@@ -3535,6 +3571,7 @@ components:
         - `deletion_conflict` (409) means that the request ID does not match the community's deletion.
         - `no_members` (409) means that closing the community would lock everyone out.
         - `sign_in_enforced` (409) means that the community must stay closed while it requires company sign-in.
+        - `accounts_stranded` (409) means that a new issuer would leave accounts behind. Move them, or confirm the issuer.
         - `declared` (409) means that the operator's declaration decides this. The message says where to change it.
         - `clock_skew` (401) means that the authentication event is too old or from the future.
         - `banned` (403) means that the user is banned from the community, or that their key was replaced.
@@ -4527,6 +4564,35 @@ components:
         - private_reason
         - matched_principal
       description: ModerationAction is an entry of the moderation log. Keys and event IDs are in hex.
+    MovedAccount:
+      properties:
+        from:
+          type: string
+          description: from and to are the subjects. to is absent if no pair names the account.
+        to: {type: string}
+        status:
+          type: string
+          description: status is moved, moved_back, already_moved, ambiguous, taken, unknown, unreadable or unlisted.
+        pubkey:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: pubkey and email are the account's key and verified address, if it has them.
+        email: {type: string}
+      type: object
+      required: [from, status]
+      description: MovedAccount says what became of a pair or an account.
+    MovedAccounts:
+      properties:
+        accounts:
+          items: {$ref: '#/components/schemas/MovedAccount'}
+          type: array
+          description: accounts has an entry for each distinct pair, and for each other account of the old issuer.
+        client_id:
+          type: string
+          description: client_id is set if the community uses the new issuer. Whoever manages that client can sign in as these people.
+      type: object
+      required: [accounts]
+      description: MovedAccounts is the result of [MoveAccounts], or what the result would be.
     Name:
       properties:
         pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
@@ -4925,6 +4991,9 @@ components:
         issuer:
           type: string
           description: issuer is the provider's URL, exactly as it appears in ID tokens.
+        confirm_issuer:
+          type: string
+          description: confirm_issuer repeats a new issuer, to confirm that the accounts at the current one stay behind. Without it, such a change fails with accounts_stranded. It is never returned.
         client_id:
           type: string
           description: client_id can change only with the operator's approval once the issuer has accounts here. See the setting approved_client_id.
@@ -5734,6 +5803,11 @@ components:
       type: object
       required: [step_id, status]
       description: StepResult is the trace entry of one step. Times are in Unix seconds.
+    SubjectPair:
+      properties: {from: {type: string}, to: {type: string}}
+      type: object
+      required: [from, to]
+      description: SubjectPair has one person's sub claims at two issuers.
     Submission:
       properties:
         id: {type: string, pattern: '^[0-9a-f]{64}$'}
@@ -6255,6 +6329,9 @@ components:
         bytes: {type: integer}
         quota: {type: integer}
         keys: {items: {$ref: '#/components/schemas/Usage'}, type: array}
+        waiting_bytes:
+          type: integer
+          description: waiting_bytes is the size of a community's deleted files and Git packs, which the relay keeps for seven days. It does not count toward bytes, but uploads are refused once it reaches quota.
       type: object
       required: [blobs, bytes, quota]
       description: Usage is the storage that a community or one of its keys uses.

@@ -200,7 +200,9 @@ test("a canvas's earlier version is deleted, and then its channel", async ({ own
   const versions = page.getByRole("dialog").getByRole("listitem");
   for (const left of [2, 1]) {
     await button(versions, "Delete").first().click();
-    await button(page.getByRole("dialog", { name: "Delete this version?" }), "Delete").click();
+    const dialog = page.getByRole("dialog", { name: "Delete this version?" });
+    await expect(dialog).toContainText("even if a newer version links to them");
+    await button(dialog, "Delete").click();
     await expect(versions).toHaveCount(left);
   }
   expect(await ben.post("/query", [{ kinds: [Kind.Canvas], "#h": [h] }])).toMatchObject([

@@ -64,7 +64,7 @@ var (
 	signIn = typed("object", object{
 		"additionalProperties": false, "required": []string{"issuer", "clientId", "existingSecret"},
 		"properties": object{
-			"issuer": typed("string", object{"pattern": "^https?://"}), "clientId": name,
+			"issuer": typed("string", object{"pattern": "^https?://"}), "clientId": name, "confirmIssuer": name,
 			"existingSecret": typed("string", secret, object{"minLength": 1}),
 			"secretKey":      typed("string", object{"pattern": `^[\w-][\w.-]*$`}),
 

@@ -64,17 +64,23 @@ func receiveFiles(
 	return blocks, lines.String()
 }
 
-// shownFiles returns tags with the attachments that people see on a message. An edit can replace or remove them.
-// A message that cannot be read, as after its deletion, has none.
+// shownFiles returns tags with the attachments that people see on a message. A message that cannot be read, as
+// after its deletion, has none.
 func shownFiles(ctx context.Context, relay *sdk.Client, id nostr.ID) nostr.Tags {
 	message, err := relay.Event(ctx, id)
 	if err != nil {
 		return nil
 	}
-	switch edit, err := relay.LatestEdit(ctx, id); {
-	case err != nil:
+	edit, err := relay.LatestEdit(ctx, id)
+	if err != nil {
 		return nil
-	case edit != nil && edit.Tags.Count("imeta")+edit.Tags.Count("attachments") > 0:
+	}
+	return filesAfter(message, edit)
+}
+
+// filesAfter applies an edit, which can be nil. An edit that says nothing about attachments keeps them.
+func filesAfter(message sdk.Event, edit *sdk.Event) nostr.Tags {
+	if edit != nil && edit.Tags.Count("imeta")+edit.Tags.Count("attachments") > 0 {
 		return edit.Tags
 	}
 	return message.Tags

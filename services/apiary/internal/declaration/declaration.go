@@ -32,6 +32,7 @@ type community struct {
 
 type signIn struct {
 	Issuer           string   `yaml:"issuer"`
+	ConfirmIssuer    string   `yaml:"confirmIssuer"`
 	ClientID         string   `yaml:"clientId"`
 	ClientSecretFile string   `yaml:"clientSecretFile"`
 	Scopes           []string `yaml:"scopes"`
@@ -106,7 +107,7 @@ func (s *signIn) provider(dir string) (*api.Provider, error) {
 		PromptConsent: s.PromptConsent, GroupsClaim: s.GroupsClaim, ExternalIDClaim: s.ExternalIDClaim,
 		OwnerGroups: s.OwnerGroups, OwnerEmails: s.OwnerEmails, AdminGroups: s.AdminGroups,
 		MemberGroups: s.MemberGroups, GuestGroups: s.GuestGroups, Domains: s.Domains, AdmitAll: s.AdmitAll,
-		Required: s.Required, ForbidEscrow: s.ForbidEscrow,
+		Required: s.Required, ForbidEscrow: s.ForbidEscrow, ConfirmIssuer: s.ConfirmIssuer,
 	}, err
 }
 

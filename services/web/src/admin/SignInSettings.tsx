@@ -12,6 +12,7 @@ import {
 import { npubEncode } from "nostr-tools/nip19";
 import { useState } from "react";
 import useSWR from "swr";
+import { codeOf } from "../relay/errors";
 import { api, apiUrl, HttpError, reload, useApi } from "../relay/http";
 import type { Person as Account, Provider } from "../relay/schema";
 import { me } from "../relay/session";
@@ -112,18 +113,20 @@ function ProviderForm({ provider, preset }: { provider?: Provider; preset?: Pres
     };
     if (!settings.admit_all && settings.member_groups.length === 0 && !settings.domains?.length)
       throw new Error("Enter member groups or email domains, or admit every account.");
-    const store = async () => {
-      await api("PUT /api/sign-in/provider", { body: settings });
+    const store = async (confirm_issuer?: string) => {
+      await api("PUT /api/sign-in/provider", { body: { ...settings, confirm_issuer } });
       await refresh();
       showSuccess("Settings saved.");
     };
-    if (!provider || provider.issuer === settings.issuer) return store();
-    openForm({
-      title: "Change the issuer?",
-      body: "Everyone must sign in again. People keep their identity only on a device that already has their key.",
-      submit: "Change issuer",
-      destructive: true,
-      onSubmit: store,
+    await store().catch((error) => {
+      if (codeOf(error) !== "accounts_stranded") throw error;
+      openForm({
+        title: "Leave accounts behind?",
+        body: "People have accounts at the previous issuer. At the new one, they would start as strangers, without their private channels, conversations or bans. To keep all that, cancel, and ask the relay's operator to move the accounts first.",
+        submit: "Change issuer anyway",
+        destructive: true,
+        onSubmit: () => store(settings.issuer),
+      });
     });
   };
   if (provider && community && declared) {

@@ -2598,6 +2598,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/operator/communities/move-accounts": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Gives company accounts another issuer, before or after the community changes to it
+         * @description People keep their keys, bans and deactivations, and are signed out. It commits 25 accounts at a time, so repeat a call that fails. The gateway waits for it for only a minute. Caller: operator. Maximum body: 8192 KiB.
+         */
+        post: operations["MoveAccounts"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/operator/communities/offboard": {
         parameters: {
             query?: never;
@@ -3483,6 +3503,20 @@ export interface components {
             /** @description account has the membership, company account, channels, groups, credentials, agents and notification settings. It has no secrets. It is meant for people to read, so its fields can change. */
             account: unknown;
         };
+        /** @description AccountMove selects accounts, with either SameSubjects or Pairs. */
+        AccountMove: {
+            community_id?: string;
+            host?: string;
+            /** @description from and to are different issuers, exactly as they appear in ID tokens. to need not exist. */
+            from: string;
+            to: string;
+            /** @description same_subjects moves every account of from, with its subject and its SCIM user. */
+            same_subjects?: boolean;
+            /** @description pairs moves the accounts that it names. Their SCIM users are matched again at the next sign-in. */
+            pairs?: components["schemas"]["SubjectPair"][];
+            /** @description dry_run changes nothing. */
+            dry_run?: boolean;
+        };
         /** @description Activity reports whether the user is using the app. An app that is in use must repeat the report every minute, and alert the user itself. */
         Activity: {
             active: boolean;
@@ -3808,6 +3842,7 @@ export interface components {
          *     - `deletion_conflict` (409) means that the request ID does not match the community's deletion.
          *     - `no_members` (409) means that closing the community would lock everyone out.
          *     - `sign_in_enforced` (409) means that the community must stay closed while it requires company sign-in.
+         *     - `accounts_stranded` (409) means that a new issuer would leave accounts behind. Move them, or confirm the issuer.
          *     - `declared` (409) means that the operator's declaration decides this. The message says where to change it.
          *     - `clock_skew` (401) means that the authentication event is too old or from the future.
          *     - `banned` (403) means that the user is banned from the community, or that their key was replaced.
@@ -3838,7 +3873,7 @@ export interface components {
          *     - `successor_required` means that the transfer must name the new key.
          * @enum {string}
          */
-        Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "incomplete" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "approval_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "declared" | "clock_skew" | "banned" | "sign_in_required" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required";
+        Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "incomplete" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "approval_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "accounts_stranded" | "declared" | "clock_skew" | "banned" | "sign_in_required" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required";
         /** @description Commit is a Git commit. Whoever wrote it chose its author and time, and the relay does not verify them. Its texts show each invisible character as its code point, such as ⟨U+202E⟩. */
         Commit: {
             id: string;
@@ -4524,6 +4559,24 @@ export interface components {
             private_reason: string | null;
             matched_principal: string | null;
         };
+        /** @description MovedAccount says what became of a pair or an account. */
+        MovedAccount: {
+            /** @description from and to are the subjects. to is absent if no pair names the account. */
+            from: string;
+            to?: string;
+            /** @description status is moved, moved_back, already_moved, ambiguous, taken, unknown, unreadable or unlisted. */
+            status: string;
+            /** @description pubkey and email are the account's key and verified address, if it has them. */
+            pubkey?: string;
+            email?: string;
+        };
+        /** @description MovedAccounts is the result of [MoveAccounts], or what the result would be. */
+        MovedAccounts: {
+            /** @description accounts has an entry for each distinct pair, and for each other account of the old issuer. */
+            accounts: components["schemas"]["MovedAccount"][];
+            /** @description client_id is set if the community uses the new issuer. Whoever manages that client can sign in as these people. */
+            client_id?: string;
+        };
         /** @description Name is the display name of a key. */
         Name: {
             pubkey: string;
@@ -4803,6 +4856,8 @@ export interface components {
         Provider: {
             /** @description issuer is the provider's URL, exactly as it appears in ID tokens. */
             issuer: string;
+            /** @description confirm_issuer repeats a new issuer, to confirm that the accounts at the current one stay behind. Without it, such a change fails with accounts_stranded. It is never returned. */
+            confirm_issuer?: string;
             /** @description client_id can change only with the operator's approval once the issuer has accounts here. See the setting approved_client_id. */
             client_id: string;
             /** @description client_secret is never returned. Omit it to keep the current secret, unless issuer or client_id changes. */
@@ -5341,6 +5396,11 @@ export interface components {
             started_at?: number;
             completed_at?: number;
         };
+        /** @description SubjectPair has one person's sub claims at two issuers. */
+        SubjectPair: {
+            from: string;
+            to: string;
+        };
         /** @description Submission is the form of an event to publish. With a bearer token, it needs only kind, tags and content. Any other caller must send all fields. */
         Submission: {
             id?: string;
@@ -5703,6 +5763,8 @@ export interface components {
             bytes: number;
             quota: number;
             keys?: components["schemas"]["Usage"][];
+            /** @description waiting_bytes is the size of a community's deleted files and Git packs, which the relay keeps for seven days. It does not count toward bytes, but uploads are refused once it reaches quota. */
+            waiting_bytes?: number;
         };
         /** @description User is an entry of a list of people. */
         User: {
@@ -5790,6 +5852,7 @@ export interface components {
 }
 export type Access = components['schemas']['Access'];
 export type AccountExport = components['schemas']['AccountExport'];
+export type AccountMove = components['schemas']['AccountMove'];
 export type Activity = components['schemas']['Activity'];
 export type Agent = components['schemas']['Agent'];
 export type AgentHost = components['schemas']['AgentHost'];
@@ -5888,6 +5951,8 @@ export type MergeRequest = components['schemas']['MergeRequest'];
 export type MessageRequest = components['schemas']['MessageRequest'];
 export type MirrorRequest = components['schemas']['MirrorRequest'];
 export type ModerationAction = components['schemas']['ModerationAction'];
+export type MovedAccount = components['schemas']['MovedAccount'];
+export type MovedAccounts = components['schemas']['MovedAccounts'];
 export type Name = components['schemas']['Name'];
 export type NameList = components['schemas']['NameList'];
 export type NameLookup = components['schemas']['NameLookup'];
@@ -5966,6 +6031,7 @@ export type SignInTest = components['schemas']['SignInTest'];
 export type SignInTestFinish = components['schemas']['SignInTestFinish'];
 export type Skip = components['schemas']['Skip'];
 export type StepResult = components['schemas']['StepResult'];
+export type SubjectPair = components['schemas']['SubjectPair'];
 export type Submission = components['schemas']['Submission'];
 export type Tag = components['schemas']['Tag'];
 export type Tags = components['schemas']['Tags'];
@@ -9270,6 +9336,31 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Removal"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    MoveAccounts: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AccountMove"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MovedAccounts"];
                 };
             };
             default: components["responses"]["Error"];

@@ -71,7 +71,8 @@ func printProvider(env command.Env, relayURL string, p api.Provider) error {
 type setCmd struct {
 	command.RequestFlags `embed:""`
 
-	Issuer          string         `help:"The provider's issuer URL. Changing it ends everyone's access, and does not carry over escrowed keys." env:"-" placeholder:"URL"`
+	Issuer          string         `help:"The provider's issuer URL. Changing it ends everyone's access. Only the operator can move accounts to it." env:"-" placeholder:"URL"`
+	ConfirmIssuer   string         `help:"Repeat a new --issuer here to leave behind the accounts that the operator has not moved to it." env:"-" placeholder:"URL"`
 	ClientID        string         `help:"Client ID at the provider. Once people have signed in, changing it needs the operator's approval." env:"-" placeholder:"ID"`
 	ClientSecret    config.Secret  `help:"Client secret. Required for a new issuer or client." placeholder:"SECRET"`
 	Scopes          []string       `help:"Scopes to request in addition to openid. Default: profile,email,offline_access." env:"-" placeholder:"SCOPE"`
@@ -108,6 +109,7 @@ func (c *setCmd) apply(p *api.Provider) {
 	// A confirmation does not carry over to another issuer, which may be shared with strangers.
 	p.AdmitAll = c.AdmitAll || p.AdmitAll && cmp.Or(c.Issuer, p.Issuer) == p.Issuer
 	p.Issuer = cmp.Or(c.Issuer, p.Issuer)
+	p.ConfirmIssuer = c.ConfirmIssuer
 	p.ClientID = cmp.Or(c.ClientID, p.ClientID)
 	p.ClientSecret = strings.TrimSpace(c.ClientSecret.Reveal())
 	p.GroupsClaim = cmp.Or(c.GroupsClaim, p.GroupsClaim)

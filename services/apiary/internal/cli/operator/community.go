@@ -31,6 +31,7 @@ type Community struct {
 	Alias        aliasCmd        `cmd:"" help:"Add or remove a hostname."`
 	Transfer     transferCmd     `cmd:"" help:"Transfer ownership. The previous owner becomes a member."`
 	Move         Move            `cmd:"" help:"Move a community to another installation while it is in use."`
+	MoveAccounts moveAccountsCmd `cmd:"" help:"Move company accounts to another issuer, with their keys. Shows a preview first."`
 	Archive      archiveCmd      `cmd:"" help:"Take a community offline and keep its data."`
 	Unarchive    unarchiveCmd    `cmd:"" help:"Bring an archived community back online."`
 	Delete       deleteCmd       `cmd:"" help:"Permanently delete an archived community. Its hostnames stay reserved."`

@@ -48,15 +48,27 @@ SELECT c.id, (SELECT h.host FROM ingest.community_hosts h WHERE h.community_id =
 FROM ingest.communities c WHERE c.declared_in <> '' AND c.deleting_at IS NULL AND NOT `+hasMoved,
 	stmt.Scans("communities", "departures"), stmt.Uses("community_hosts_community"), stmt.ScansCommunity("departures"))
 
-// Server serves api.ApplyDeclaration. It is safe for concurrent use.
+// Server serves api.ApplyDeclaration, and api.MoveAccounts, which resolves its conflict over a new issuer.
+// It is safe for concurrent use.
 type Server struct {
 	DB          *events.Store
 	Communities *communities.Store
 	SignIn      *oidc.Server
 }
 
-// Handle registers the operation.
-func (s *Server) Handle(m *httpapi.Mux) { httpapi.Handle(m, api.ApplyDeclaration, s.apply) }
+// Handle registers the operations.
+func (s *Server) Handle(m *httpapi.Mux) {
+	httpapi.Handle(m, api.ApplyDeclaration, s.apply)
+	httpapi.Handle(m, api.MoveAccounts, s.moveAccounts)
+}
+
+func (s *Server) moveAccounts(ctx context.Context, c httpapi.Caller, in api.AccountMove) (api.MovedAccounts, error) {
+	community, err := s.Communities.Resolve(ctx, in.CommunityRef)
+	if err != nil {
+		return api.MovedAccounts{}, err
+	}
+	return s.SignIn.People.Move(ctx, community, c.PubKey, in)
+}
 
 func (s *Server) apply(
 	ctx context.Context, _ httpapi.Caller, in api.Declaration,
@@ -189,7 +201,7 @@ func (s *Server) applyHosts(ctx context.Context, c *community) (changed bool, er
 // anything differed.
 func (s *Server) applySettings(ctx context.Context, c *community, source string) (changed bool, err error) {
 	if c.SignIn != nil {
-		err := s.SignIn.CheckNewIssuer(ctx, c.stored.ID, c.SignIn.Issuer)
+		err := s.SignIn.CheckNewIssuer(ctx, c.stored.ID, *c.SignIn)
 		if isConflict(err) {
 			err = cmp.Or(c.note(err), s.keepIssuer(ctx, c, *c.stored))
 		}

@@ -29,15 +29,16 @@ func isEdited(id string) string {
 
 var sqlIsEdited = stmt.Query2[tenant.ID, nostr.ID, bool](`SELECT `+isEdited("$2::bytea"), stmt.Uses("event_tags_key"))
 
-// sqlEditedTurns returns the unfinished turns with an edited prompt, in the channels that have an edit after log
-// position $2 and up to $3.
-var sqlEditedTurns = stmt.Query3[tenant.ID, int64, int64, *turn](selectTurns+`t.state = 'open'
-    AND t.channel_id = ANY (ARRAY(
-        SELECT e.channel_id
-        FROM (SELECT * FROM ingest.events WHERE community_id = $1 AND seq > $2 AND seq <= $3 OFFSET 0) AS e
-        WHERE e.kind = `+editKind+`))
-    AND `+isEdited("t.prompt"),
-	stmt.Uses("events_pkey", "event_tags_key", "turns_channel", "turn_approvals_turn"))
+// sqlEditedChannels returns the channels that have an edit after log position $2, and up to $3.
+var sqlEditedChannels = stmt.Query3[tenant.ID, int64, int64, int64](`
+SELECT DISTINCT e.channel_id
+FROM (SELECT * FROM ingest.events WHERE community_id = $1 AND seq > $2 AND seq <= $3 OFFSET 0) AS e
+WHERE e.kind = `+editKind+` AND e.channel_id IS NOT NULL`, stmt.Uses("events_pkey"))
+
+// sqlEditedTurns returns the unfinished turns of channel $2 whose prompts have an edit.
+var sqlEditedTurns = stmt.Query2[tenant.ID, int64, *turn](
+	selectTurns+`t.channel_id = $2 AND t.state = 'open' AND `+isEdited("t.prompt")+` ORDER BY t.created_at`,
+	stmt.Uses("event_tags_key", "turns_channel", "turn_approvals_turn"))
 
 // withdrawal returns the reason why t must not continue after a wait, or "" if its thread still shows its prompt.
 func (t *turn) withdrawal(ctx context.Context, r txn.Reader) (notice, error) {
@@ -57,8 +58,16 @@ func (t *turn) withdrawal(ctx context.Context, r txn.Reader) (notice, error) {
 // timely, because a start and a renewal check again.
 func (s *Server) endEdited(ctx context.Context, community tenant.ID, page logRange) error {
 	var list []*turn
-	err := s.DB.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
-		list, err = sqlEditedTurns(community, page.After, page.Until).All(ctx, r.Conn)
+	err := s.DB.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) error {
+		list = nil
+		channels, err := sqlEditedChannels(community, page.After, page.Until).All(ctx, r.Conn)
+		for _, channel := range channels {
+			found, err := sqlEditedTurns(community, channel).All(ctx, r.Conn)
+			if err != nil {
+				return err
+			}
+			list = append(list, found...)
+		}
 		return err
 	})
 	for _, t := range list {

@@ -252,6 +252,9 @@ func (s *Store) findOrCreate(ctx context.Context, tx *txn.Tx, issuer string, c C
 	if err == nil && c.ExternalID != "" && c.ExternalID != p.ExternalID {
 		return s.adoptUser(ctx, tx, p, c.ExternalID)
 	}
+	if errors.Is(err, ErrNotFound) {
+		err = cmp.Or(checkNotMoved(ctx, tx.Reader, issuer, c.Subject), err)
+	}
 	identity := identityArgs{Community: tx.Community, Issuer: issuer, Subject: c.Subject, ExternalID: c.ExternalID}
 	if errors.Is(err, ErrNotFound) && c.ExternalID != "" {
 		p, err = queryPerson(ctx, tx.Reader, sqlBind(identity))

@@ -158,6 +158,7 @@ const (
 	Deactivated Reason = "deactivated"  // SCIM
 	Offboarded  Reason = "offboarded"   // by a moderator or the operator
 	KeyReplaced Reason = "key_replaced"
+	Moved       Reason = "moved" // to another issuer
 )
 
 // leaseFor returns the length of a key's lease.

@@ -75,11 +75,13 @@ var sqlEndSessions = stmt.Exec1[tenant.ID](`
 UPDATE ingest.people SET `+endSession+` WHERE community_id = $1 AND public.whole_community(community_id)`,
 	stmt.ScansCommunity("people"))
 
-// sqlForgetExternalIDs identifiers from one provider mean nothing to another. $3 includes the people who
-// never signed in.
+// sqlForgetExternalIDs is needed because identifiers from one provider mean nothing to another. $3 includes the
+// people who never signed in, unless SCIM users have moved to issuer $2: it is then the same provider.
 var sqlForgetExternalIDs = stmt.Exec3[tenant.ID, string, bool](`
 UPDATE ingest.people SET external_id = NULL, user_name = NULL, scim_attributes = '{}'
-WHERE community_id = $1 AND public.whole_community(community_id) AND coalesce(issuer <> $2, $3)`,
+WHERE community_id = $1 AND public.whole_community(community_id) AND coalesce(issuer <> $2, $3 AND NOT EXISTS (
+    SELECT FROM ingest.people moved WHERE moved.community_id = $1 AND public.whole_community(moved.community_id)
+        AND moved.issuer IS NOT DISTINCT FROM $2 AND num_nulls(moved.user_name) = 0))`,
 	stmt.ScansCommunity("people"))
 
 var sqlDeleteLeases = stmt.Exec1[tenant.ID](`
@@ -204,7 +206,8 @@ func authorize(ctx context.Context, r txn.Reader, least access.Role) error {
 }
 
 // SaveProvider stores valid settings on behalf of an owner. A new issuer or client ends every lease.
-// A new issuer never reaches the old one's accounts, and a new client only with the operator's approval.
+// A new issuer reaches only the accounts that the operator has moved to it, and a new client needs the
+// operator's approval.
 func (s *Store) SaveProvider(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, settings api.Provider,
 ) error {
@@ -290,6 +293,7 @@ func (s *Store) DeclareProvider(ctx context.Context, tx *txn.Tx, settings api.Pr
 // sameSettings compares all settings, so that it cannot miss a new one. No list may be nil.
 func (p Provider) sameSettings(other Provider) bool {
 	p.AdmitAll = other.AdmitAll // it follows from the lists
+	p.ConfirmIssuer = ""        // it is not stored
 	return reflect.DeepEqual(p.Provider, other.Provider)
 }
 
@@ -332,6 +336,9 @@ func checkExemptKey(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 
 // replaceProvider stores and audits p, and ends the access that only old gave.
 func replaceProvider(ctx context.Context, tx *txn.Tx, old, p Provider) error {
+	if err := checkStranded(ctx, tx.Reader, old.Issuer, p.Provider); err != nil {
+		return err
+	}
 	community := tx.Community
 	b := &pgx.Batch{}
 	if !p.sameClient(old) {

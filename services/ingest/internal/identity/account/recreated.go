@@ -20,20 +20,22 @@ SELECT ` + personColumns + ` FROM (
 WHERE p.recreated AND p.active AND p.user_name IS NOT NULL
     AND (p.external_id = @external_id) <> (p.issuer = @issuer AND p.subject = @subject)`)
 
-// sqlUnmatch moves the SCIM user and groups of person $2 to a new row. The insert reads released, so that the
-// unique values are free by then.
+// sqlUnmatch moves the SCIM user and groups of person $2 to a new row, if there is such a user. The insert reads
+// released, so that the unique values are free by then.
 var sqlUnmatch = stmt.Exec2[tenant.ID, string](`
 WITH leaver AS MATERIALIZED (
-    SELECT external_id, scim_id, user_name, scim_attributes FROM ingest.people WHERE community_id = $1 AND id = $2
+    SELECT external_id, scim_id, user_name, scim_attributes, active FROM ingest.people
+    WHERE community_id = $1 AND id = $2 AND num_nulls(user_name) = 0
 ), released AS (
     UPDATE ingest.people
     SET external_id = NULL, scim_id = NULL, user_name = NULL, scim_attributes = '{}', recreated = false
     WHERE community_id = $1 AND id = $2 RETURNING community_id
 ), hire AS (
-    INSERT INTO ingest.people (community_id, external_id, scim_id, user_name, scim_attributes)
+    INSERT INTO ingest.people (community_id, external_id, scim_id, user_name, scim_attributes, active)
     SELECT released.community_id, leaver.* FROM released, leaver RETURNING id
 )
-UPDATE ingest.scim_members SET person = (SELECT id FROM hire) WHERE person = $2 AND community_id = $1`,
+UPDATE ingest.scim_members SET person = (SELECT id FROM hire)
+WHERE person = $2 AND community_id = $1 AND EXISTS (TABLE hire)`,
 	stmt.Uses("scim_members_person"))
 
 // unmatchLeavers deactivates a leaver again if a sign-in shows that their re-created SCIM user is someone else.

@@ -84,19 +84,20 @@ func (s *Server) CheckDeclared(p *api.Provider) error {
 	return nil
 }
 
-// CheckNewIssuer refuses to replace a community's issuer with one that does not answer. The change ends
-// everyone's access, so a typo must not cause it.
-func (s *Server) CheckNewIssuer(ctx context.Context, community tenant.ID, issuer string) error {
-	switch current, err := s.People.Provider(ctx, community); {
+// CheckNewIssuer refuses to replace a community's issuer with one that does not answer, or that would strand
+// accounts. The change ends everyone's access, so a typo must not cause it.
+func (s *Server) CheckNewIssuer(ctx context.Context, community tenant.ID, next api.Provider) error {
+	current, err := s.People.Provider(ctx, community)
+	switch {
 	case errors.Is(err, account.ErrNoProvider):
 		return nil
-	case err != nil, current.Issuer == issuer:
+	case err != nil, current.Issuer == next.Issuer:
 		return err
 	}
-	if _, err := s.providers.discover(ctx, issuer); err != nil {
+	if _, err := s.providers.discover(ctx, next.Issuer); err != nil {
 		return fault.New(fault.Invalid, "cannot change to this issuer: "+describe(err))
 	}
-	return nil
+	return s.People.CheckStranded(ctx, current, next)
 }
 
 // normalize applies defaults to p and validates it.

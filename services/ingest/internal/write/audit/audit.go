@@ -106,6 +106,7 @@ const (
 	PersonDeactivated   Action = "person.deactivated"
 	PersonProvisioned   Action = "person.provisioned" // through SCIM, or given another external ID
 	PersonDeprovisioned Action = "person.deprovisioned"
+	PersonMoved         Action = "person.moved" // to another issuer
 	PersonReactivated   Action = "person.reactivated"
 
 	ProviderSaved   Action = "provider.saved"

@@ -1,0 +1,318 @@
+package account
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
+)
+
+// movePage is the number of accounts that move under one hold of the community lock.
+const movePage = 25
+
+const selectMovable = `SELECT ` + personColumns + `, coalesce(p.former_issuer, '') AS former_issuer,
+    coalesce(p.former_subject, '') AS former_subject, p.moved_at
+FROM ingest.people p WHERE p.community_id = $1 AND `
+
+// movable is an account with its last move. MovedAt is nil if there was none, or if that was a move back.
+type movable struct {
+	personRow
+	FormerIssuer, FormerSubject string
+	MovedAt                     *time.Time
+}
+
+var sqlAllMovable = stmt.Query1[tenant.ID, *movable](
+	selectMovable+`public.whole_community(p.community_id) AND num_nulls(p.issuer) = 0`, stmt.ScansCommunity("people"))
+
+var sqlMovable = stmt.Query3[tenant.ID, string, string, *movable](selectMovable + `p.issuer = $2 AND p.subject = $3`)
+
+type moveArgs struct {
+	Community           tenant.ID
+	ID, Issuer, Subject string
+	SealedKey           []byte
+	IsBack, KeepsUser   bool
+}
+
+// sqlMove forgets the account's client, so an owner who then connects the new issuer needs the operator's approval.
+var sqlMove = stmt.Exec[moveArgs](`
+UPDATE ingest.people SET issuer = @issuer, subject = @subject, escrowed_key = @sealed_key, client_id = NULL,
+    former_issuer = issuer, former_subject = subject, moved_at = CASE WHEN NOT @is_back THEN now() END,
+    external_id = CASE WHEN @keeps_user THEN external_id END, updated_at = now(), ` + endSession + `
+WHERE community_id = @community AND id = @id`)
+
+var sqlHasLeft = stmt.Query3[tenant.ID, string, string, bool](`
+SELECT EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND former_issuer = $2 AND former_subject = $3)`,
+	stmt.Uses("people_former_subject"))
+
+type strandedRow struct {
+	Issuer   string
+	Accounts int
+}
+
+// sqlStranded counts the accounts with keys at issuer $2. If that is empty, as after the provider was removed, it
+// counts those at the most used issuer other than $3.
+var sqlStranded = stmt.Query3[tenant.ID, string, string, strandedRow](`
+SELECT issuer, count(*) AS accounts FROM ingest.people
+WHERE community_id = $1 AND public.whole_community(community_id) AND num_nulls(pubkey) = 0
+    AND $2 IN ('', issuer) AND issuer <> $3
+GROUP BY issuer ORDER BY 2 DESC, 1 LIMIT 1`, stmt.ScansCommunity("people"))
+
+// ErrMoved refuses the identity that an account has left. A new account would get a stranger's key, which has
+// none of the person's channels, and none of their bans.
+var ErrMoved = fault.New(fault.Restricted,
+	"your account is being moved to another provider; try again later, or ask the relay's operator")
+
+// checkNotMoved returns ErrMoved if an account's last move was from the given identity.
+func checkNotMoved(ctx context.Context, r txn.Reader, issuer, subject string) error {
+	switch left, err := sqlHasLeft(r.Community, issuer, subject).One(ctx, r.Conn); {
+	case err != nil:
+		return fmt.Errorf("find moved account: %w", err)
+	case left:
+		return ErrMoved
+	}
+	return nil
+}
+
+// CheckStranded returns a [fault.Error] if changing from the current issuer to that of next would leave accounts
+// behind, unless next confirms that. It takes no lock, and the change checks again.
+func (s *Store) CheckStranded(ctx context.Context, current Provider, next api.Provider) error {
+	return s.db.Precheck(ctx, current.Community, nostr.PubKey{}, func(r txn.Reader) error {
+		return checkStranded(ctx, r, current.Issuer, next)
+	})
+}
+
+func checkStranded(ctx context.Context, r txn.Reader, current string, next api.Provider) error {
+	if next.Issuer == current || next.Issuer == next.ConfirmIssuer {
+		return nil
+	}
+	found, err := sqlStranded(r.Community, current, next.Issuer).All(ctx, r.Conn)
+	if err != nil {
+		return fmt.Errorf("count accounts: %w", err)
+	}
+	if len(found) == 0 {
+		return nil
+	}
+	return fault.New(fault.Exists, fmt.Sprintf("the new issuer would strand the accounts at %s (%d): "+
+		"their people would get new keys, without their private channels, conversations or bans; "+
+		`have the relay's operator run "apiary community move-accounts" first, `+
+		"or leave them behind by repeating the new issuer in confirmIssuer or --confirm-issuer",
+		found[0].Issuer, found[0].Accounts)).
+		WithCode(errcode.AccountsStranded)
+}
+
+// Move implements api.MoveAccounts for a valid request. Only the operator may ask for it, because it gives keys in
+// escrow to whoever controls the new issuer (ADR 253).
+func (s *Store) Move(
+	ctx context.Context, community tenant.ID, operator nostr.PubKey, in api.AccountMove,
+) (out api.MovedAccounts, err error) {
+	var all []*movable
+	err = s.db.Precheck(ctx, community, operator, func(r txn.Reader) error {
+		provider, err := readProvider(ctx, r)
+		if err != nil && !errors.Is(err, ErrNoProvider) {
+			return err
+		}
+		if provider.Issuer == in.To {
+			out.ClientID = provider.ClientID
+		}
+		all, err = sqlAllMovable(community).All(ctx, r.Conn)
+		return err
+	})
+	if err != nil {
+		return out, fmt.Errorf("read accounts: %w", err)
+	}
+	if err := checkIssuerInUse(all, in.From); err != nil {
+		return out, err
+	}
+	if out.Accounts = s.planMove(all, in); in.DryRun {
+		return out, nil
+	}
+	for page := range slices.Chunk(out.Accounts, movePage) {
+		var results []api.MovedAccount
+		_, err := s.db.Modify(ctx, community, operator, func(tx *txn.Tx) error {
+			results = slices.Clone(page) // the transaction can be repeated
+			for i := range results {
+				if err := s.moveAccount(ctx, tx, in, &results[i]); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return out, err
+		}
+		copy(page, results)
+	}
+	return out, nil
+}
+
+// checkIssuerInUse catches a misspelled issuer. It accepts one that all accounts have left, so that a move can be
+// repeated.
+func checkIssuerInUse(all []*movable, issuer string) error {
+	var others []string
+	for _, m := range all {
+		if m.Issuer == issuer || m.FormerIssuer == issuer {
+			return nil
+		}
+		if !slices.Contains(others, m.Issuer) {
+			others = append(others, m.Issuer)
+		}
+	}
+	return fault.New(fault.NotFound,
+		fmt.Sprintf("no account has the issuer %s; the issuers in use are %q", issuer, others))
+}
+
+// planMove returns the entries of api.MovedAccounts. Since the two issuers differ, no pair depends on another:
+// a file can swap two subjects, or shift all of them by one.
+func (s *Store) planMove(all []*movable, in api.AccountMove) []api.MovedAccount {
+	sources := map[string]*movable{}
+	targets := map[string]*movable{}
+	pairs := slices.Clone(in.Pairs)
+	for _, m := range all {
+		switch m.Issuer {
+		case in.From:
+			sources[m.Subject] = m
+			if in.SameSubjects {
+				pairs = append(pairs, api.SubjectPair{From: m.Subject, To: m.Subject})
+			}
+		case in.To:
+			targets[m.Subject] = m
+		}
+	}
+	distinct := map[api.SubjectPair]bool{}
+	timesFrom := map[string]int{}
+	timesTo := map[string]int{}
+	for _, pair := range pairs {
+		if !distinct[pair] {
+			distinct[pair] = true
+			timesFrom[pair.From]++
+			timesTo[pair.To]++
+		}
+	}
+	plan := []api.MovedAccount{}
+	for pair := range distinct {
+		entry := api.MovedAccount{From: pair.From, To: pair.To, Status: api.AccountAmbiguous}
+		if timesFrom[pair.From] == 1 && timesTo[pair.To] == 1 {
+			entry.Status = s.judgeMove(in, pair.From, sources[pair.From], targets[pair.To])
+		}
+		plan = append(plan, entry)
+	}
+	for subject := range sources {
+		if timesFrom[subject] == 0 {
+			plan = append(plan, api.MovedAccount{From: subject, Status: api.AccountUnlisted})
+		}
+	}
+	for i, entry := range plan {
+		if source := sources[entry.From]; source != nil {
+			plan[i].PubKey = source.PubKey
+			plan[i].Email = source.VerifiedEmail
+		}
+	}
+	slices.SortFunc(plan, func(a, b api.MovedAccount) int {
+		return cmp.Or(strings.Compare(a.From, b.From), strings.Compare(a.To, b.To))
+	})
+	return plan
+}
+
+// judgeMove returns the status of an unambiguous pair whose old subject is given. source and target are the
+// accounts of its two subjects, or nil.
+func (s *Store) judgeMove(in api.AccountMove, subject string, source, target *movable) string {
+	switch {
+	case source == nil && target != nil && target.FormerIssuer == in.From && target.FormerSubject == subject:
+		return api.AccountAlreadyMoved
+	case source == nil:
+		return api.AccountUnknown
+	case target != nil:
+		return api.AccountTaken
+	}
+	if p := source.person(); p.Escrowed {
+		if _, err := s.keyring.Open(p.sealedKey, p.label(purposeKey)...); err != nil {
+			return api.AccountUnreadable
+		}
+	}
+	if source.MovedAt != nil && source.FormerIssuer == in.To {
+		return api.AccountMovedBack
+	}
+	return api.AccountMoved
+}
+
+func isMoved(status string) bool { return status == api.AccountMoved || status == api.AccountMovedBack }
+
+// findMovable returns nil if the subject has no account.
+func findMovable(ctx context.Context, r txn.Reader, issuer, subject string) (*movable, error) {
+	found, err := sqlMovable(r.Community, issuer, subject).All(ctx, r.Conn)
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	return found[0], nil
+}
+
+// moveAccount carries out an entry of the plan. It judges the entry again, because someone may have signed in.
+func (s *Store) moveAccount(ctx context.Context, tx *txn.Tx, in api.AccountMove, entry *api.MovedAccount) error {
+	if !isMoved(entry.Status) {
+		return nil
+	}
+	source, sourceErr := findMovable(ctx, tx.Reader, in.From, entry.From)
+	target, targetErr := findMovable(ctx, tx.Reader, in.To, entry.To)
+	if err := cmp.Or(sourceErr, targetErr); err != nil {
+		return fmt.Errorf("read account: %w", err)
+	}
+	if entry.Status = s.judgeMove(in, entry.From, source, target); !isMoved(entry.Status) {
+		return nil
+	}
+	p := source.person()
+	args := moveArgs{
+		Community: tx.Community, ID: p.ID, Issuer: in.To, Subject: entry.To,
+		IsBack: entry.Status == api.AccountMovedBack, KeepsUser: in.SameSubjects,
+	}
+	if err := s.storeMove(ctx, tx, p, args); err != nil {
+		return err
+	}
+	// The log can never be erased, and a subject can be an address.
+	tx.Audit(audit.PersonMoved, p.object().With("from", in.From).With("to", in.To))
+	if p.PubKey.IsZero() {
+		return nil
+	}
+	if args.IsBack {
+		if err := credential.RevokeSince(ctx, tx, p.PubKey, *source.MovedAt); err != nil {
+			return err
+		}
+	}
+	if err := credential.SignOutEverywhere(ctx, tx, p.PubKey); err != nil {
+		return err
+	}
+	return suspend(ctx, tx, p, Moved)
+}
+
+// storeMove binds p and its key in escrow to the identity in args.
+func (s *Store) storeMove(ctx context.Context, tx *txn.Tx, p Person, args moveArgs) error {
+	if p.Escrowed {
+		secret, err := s.keyring.Open(p.sealedKey, p.label(purposeKey)...)
+		if err != nil {
+			return err
+		}
+		p.Issuer = args.Issuer
+		p.Subject = args.Subject
+		if args.SealedKey, err = s.keyring.Seal(secret, p.label(purposeKey)...); err != nil {
+			return err
+		}
+	}
+	if !args.KeepsUser { // another provider can use this external ID for someone else
+		if err := tx.Run(ctx, "unmatch SCIM user", sqlUnmatch(tx.Community, p.ID)); err != nil {
+			return err
+		}
+	}
+	return tx.Run(ctx, "move account", sqlMove(args))
+}
