@@ -214,18 +214,15 @@ func (r *Revalidator) checkKeys(
 	ctx context.Context, community tenant.ID, clients []Client, version uint64,
 ) map[string]permission {
 	admitted := make(map[string]permission)
+	principals := make([]*commonv1.Principal, len(clients))
+	for i, client := range clients {
+		principals[i] = client.Principal()
+	}
 	for len(clients) > 0 {
-		var keys [][]byte
-		n := 0
-		for ; n < len(clients); n++ {
-			next := clients[n].Principal().GetPubkeys()
-			if len(keys)+len(next) > maxCheckedKeys {
-				break
-			}
-			keys = append(keys, next...)
-		}
+		keys, n := nextKeys(principals)
 		batch := clients[:n]
 		clients = clients[n:]
+		principals = principals[n:]
 		access, err := r.fetchAccess(ctx, community, keys, version)
 		if err != nil {
 			// Fail open: a search outage must not disconnect every client.
@@ -252,6 +249,17 @@ func (r *Revalidator) checkKeys(
 		}
 	}
 	return admitted
+}
+
+// nextKeys returns the keys of the first n principals, which fit in one CheckAccess request.
+func nextKeys(principals []*commonv1.Principal) (keys [][]byte, n int) {
+	for i, p := range principals {
+		if len(keys)+len(p.GetPubkeys()) > maxCheckedKeys {
+			return keys, i
+		}
+		keys = append(keys, p.GetPubkeys()...)
+	}
+	return keys, len(principals)
 }
 
 // accessResult is a CheckAccess response indexed by public key.
