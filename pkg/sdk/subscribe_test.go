@@ -143,3 +143,20 @@ func TestDedupKey_ChangesWhenReminderIsDue(t *testing.T) {
 		require.Equal(t, dedupKey{}, dedupKeyOf(neverDue, due.Add(time.Hour)))
 	}
 }
+
+func TestMentions_WatchesNoMoreChannelsThanItsCapacity(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // the subscriptions end at once
+	m := &mentions{
+		client: connect(t, Config{URL: "http://team.example"}), inbox: &Inbox{}, capacity: 1,
+		watched: map[string]context.CancelFunc{}, waiting: map[string]bool{},
+	}
+	defer m.running.Wait()
+	m.watch(ctx, "first")
+	m.watch(ctx, "second")
+	m.watchWaiting(ctx)
+	require.Equal(t, map[string]bool{"second": true}, m.waiting)
+	m.unwatch("first")
+	m.watchWaiting(ctx)
+	require.Contains(t, m.watched, "second")
+}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -194,4 +195,11 @@ func TestAttach_LimitsHandles(t *testing.T) {
 	g.requireAttached(1)
 	g.send(subscribe(2, "hive", chats))
 	g.requireLost(fault.Overloaded, 2)
+}
+
+func TestAttach_RequiresAPositionAndAKnownCommand(t *testing.T) {
+	t.Parallel()
+	_, err := parseSubscribe(subscribe(1, "hive", chats, after(nil)).GetSubscribe())
+	assert.EqualError(t, err, "position is required")
+	assert.Equal(t, fault.Unsupported, fault.ReasonOf(new(receiver).execute([]*fanoutv1.Command{{}})))
 }

@@ -134,3 +134,15 @@ func TestAuthorize_LimitsConcurrentChecks(t *testing.T) {
 		require.LessOrEqual(t, peak.Load(), int32(8))
 	})
 }
+
+func TestSubmit_TakesOnlyACurrentAttestationFromTheEvent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.New(t)
+		for conditions, registrations := range map[string]int{"": 1, "created_at<5": 0} {
+			tag, err := auth.Attest(nostrtest.Key("bob"), nostrtest.PubKey("bot"), conditions)
+			require.NoError(t, err)
+			postEvent(gw, "bot", nostrtest.Event(t, "bot", nostrtest.Tag(tag...)))
+			require.Len(t, gw.Agents.Reset(nil), registrations, conditions)
+		}
+	})
+}

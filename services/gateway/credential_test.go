@@ -90,3 +90,28 @@ func TestAuth_RefusesASecondSession(t *testing.T) {
 		require.True(t, login("laptop").OK)
 	})
 }
+
+func TestToken_IsToldWhyItIsRefused(t *testing.T) {
+	const otherChannel = "#h must have only the API token's channels"
+	reader := []string{api.ScopeMessagesRead}
+	for name, tt := range map[string]struct {
+		channels, scopes     []string
+		route, body, refusal string
+	}{
+		"search of another channel": {
+			[]string{"lobby"}, reader, "POST /search", `{"query":"bees","channels":["board"]}`, otherChannel,
+		},
+		"ID for a turn without channels": {
+			nil, []string{api.ScopeTurn, api.ScopeMessagesRead}, "GET /api/ids/abcdef01", "", otherChannel,
+		},
+		"binary tool call": {nil, reader, "POST /mcp", "\xff", "must be UTF-8 text"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				gw := gatewaytest.New(t)
+				_, response := withBearer(gw, issue(gw, "script", tt.channels, tt.scopes...), tt.route, tt.body)
+				require.Contains(t, response, tt.refusal)
+			})
+		})
+	}
+}

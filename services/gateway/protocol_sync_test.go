@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -34,4 +35,18 @@ func TestSync_IsLimitedBySize(t *testing.T) {
 			c.Expect(wire.LabelNegMsg)
 		})
 	}
+}
+
+func TestSync_AllowsOneRoundAtATime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := newOffice(t, time.Minute)
+		for range officeSlots {
+			o.readOnce(o.vera)
+		}
+		synctest.Wait()
+		o.vera.Send(`["NEG-OPEN","s",{},"61"]`)
+		o.vera.Send(`["NEG-MSG","s","61"]`)
+		require.Equal(t, "invalid: wait for the response to the previous message", o.vera.Expect(wire.LabelNegErr).Message)
+	})
 }

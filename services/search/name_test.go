@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -164,4 +165,16 @@ func TestResolveName_TimesOut(t *testing.T) {
 	_, err = c.ResolveName(t.Context(),
 		&searchv1.ResolveNameRequest{Community: int64(community), Name: "alice", Host: "one.example"})
 	require.Equal(t, fault.NotFound, fault.ReasonOf(err))
+}
+
+// The index may still have the term of an earlier profile.
+func TestHasIdentifier_ComparesTheWholeIdentifier(t *testing.T) {
+	for content, want := range map[string]bool{
+		`{"nip05":"alice@acme.example"}`:           true,
+		`{"nip05":"bob@acme.example"}`:             false,
+		`{"nip05":"alice@other.example"}`:          false,
+		`{"nip05":"alice@acme.example","nip05":1}`: false,
+	} {
+		assert.Equal(t, want, hasIdentifier(&nostr.Event{Content: content}, "alice", "acme.example"), content)
+	}
 }

@@ -20,6 +20,7 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
+	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
 // corpus is an open community that alice searches.
@@ -250,4 +251,11 @@ func TestSearchText_ContinuesPastOrderedScan(t *testing.T) {
 	req := c.request("bees")
 	req.Recent = true
 	require.Equal(t, want, c.page(t, req))
+}
+
+func TestHighlight_OmitsHitsThatAreNoLongerReadable(t *testing.T) {
+	edited := store.Hit{ID: nostr.ID{1}, Edit: nostr.ID{2}}
+	hits, err := highlight(nil, []store.Hit{{}, edited}, map[nostr.ID][]byte{edited.ID: chatAt(1, "bees").AppendJSON(nil)})
+	require.NoError(t, err)
+	require.Empty(t, hits)
 }

@@ -87,3 +87,9 @@ func TestHTTPClient_QueryDiscardsForgeries(t *testing.T) {
 	require.Len(t, events, 1)
 	require.Equal(t, genuine, events[0].Raw)
 }
+
+func TestHTTPClient_LimitsAResponse(t *testing.T) {
+	cfg := serve(t, http.StatusOK, strings.Repeat("x", 64<<20+1))
+	_, err := client.NewHTTP(cfg).Do(t.Context(), http.MethodGet, "/", nil, nil)
+	require.ErrorIs(t, err, client.ErrOverflow)
+}

@@ -121,6 +121,9 @@ func TestDecode_RejectsMalformedFrames(t *testing.T) {
 		`["REQ","s",[]]`:                      "filter must be a JSON object",
 		`["REQ","s",{},]`:                     "filter must be a JSON object",
 		`["REQ","s",{}],`:                     "after the end",
+		`["REQ","s",{"_graph":1}]`:            "_graph must be",
+		`["NEG-OPEN","s",1,"61"]`:             "filter must be a JSON object",
+		`["NEG-MSG","s",61]`:                  "must be a hexadecimal string",
 		`["REQ","s",{}]]`:                     "after the end",
 		`["REQ","s",{}] x`:                    "after the end",
 		`["REQ","s",{}]` + "\x00":             "after the end",
@@ -257,6 +260,9 @@ func TestDecode_Limits(t *testing.T) {
 			`["EVENT",{"id":"` + hexID + `","x":[[],{}]}]`,
 			`["EVENT",{"id":"` + hexID + `","x":[[],[{}]]}]`, "nested too deeply",
 		},
+		"object nested": {wire.Limits{Depth: 1}, `["CLOSE","s"]`, `["REQ","s",{}]`, "nested too deeply"},
+		"array nested":  {wire.Limits{Depth: 2}, `["REQ","s",{}]`, `["REQ","s",{"kinds":[]}]`, "nested too deeply"},
+		"unknown frame": {wire.Limits{Frame: 14}, `["REQ","s",{}]`, `["OTHER","s",{}]`, "frame is larger than"},
 		"filter nested": {wire.Limits{Depth: 3}, `["REQ","s",{"kinds":[]}]`, `["REQ","s",{"x":[[]]}]`, "nested too deeply"},
 	} {
 		t.Run(name, func(t *testing.T) {

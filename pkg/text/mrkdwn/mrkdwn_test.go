@@ -267,3 +267,12 @@ func TestMessage_KeepsTheLinkOfAMessageMention(t *testing.T) {
 		see + `{"type":"message_mention","channel_id":"C1","message_ts":"1.2"}`: want,
 	})
 }
+
+func TestMessage_OmitsBlocksThatAreNestedTooDeeply(t *testing.T) {
+	nested := func(depth int) string {
+		return `{"blocks":[` + strings.Repeat(`{"type":"section","text":`, depth-1) + `{"type":"mrkdwn","text":"deep"}` +
+			strings.Repeat(`}`, depth-1) + `]}`
+	}
+	require.Equal(t, "deep", convert(t, nested(maxDepth)))
+	require.Empty(t, convert(t, nested(maxDepth+1)))
+}

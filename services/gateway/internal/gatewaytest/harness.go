@@ -29,6 +29,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
+	"github.com/apiary-relay/apiary/services/gateway/internal/huddle"
 	"github.com/apiary-relay/apiary/services/gateway/internal/revalidate"
 )
 
@@ -71,6 +72,7 @@ type Harness struct {
 
 	control  revalidate.Bus  // nil unless the Option from NewControl is used
 	gateways bus.Broadcaster // nil unless WithBus is used
+	huddles  huddle.Bus      // nil unless WithHuddles is used
 	replicas *replicas.Set   // nil unless WithReplicas is used
 	meter    metric.Meter
 	servers  map[string]*rpc.Server
@@ -126,6 +128,11 @@ func WithReplicas(set *replicas.Set) Option {
 	return func(h *Harness, _ *gateway.Config) { h.replicas = set }
 }
 
+// WithHuddles enables huddle audio. The fake ingest fails every join.
+func WithHuddles() Option {
+	return func(h *Harness, _ *gateway.Config) { h.huddles = &Bus{} }
+}
+
 // WithMeter sets the meter that the gateway records metrics with.
 func WithMeter(m metric.Meter) Option {
 	return func(h *Harness, _ *gateway.Config) { h.meter = m }
@@ -152,7 +159,8 @@ func start(tb testing.TB, listener *bufconn.Listener, cfg gateway.Config, opts [
 		o(h, &cfg)
 	}
 	deps := gateway.Deps{
-		Control: h.control, Gateways: h.gateways, Replicas: h.replicas, Meter: h.meter, Version: "test",
+		Control: h.control, Gateways: h.gateways, Huddles: h.huddles, Replicas: h.replicas, Meter: h.meter,
+		Version: "test",
 	}
 	var targets []string
 	for i := range h.Ingests {

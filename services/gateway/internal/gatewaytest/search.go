@@ -229,11 +229,16 @@ func (n *Names) WithLock(f func()) {
 	f()
 }
 
-// timeline finds nothing unread.
+// timeline finds nothing unread, and completes each ID with zeros.
 type timeline struct {
 	searchv1.UnimplementedTimelineServiceServer
 }
 
 func (timeline) CountUnread(context.Context, *searchv1.CountUnreadRequest) (*searchv1.CountUnreadResponse, error) {
 	return &searchv1.CountUnreadResponse{}, nil
+}
+
+func (timeline) CompleteID(_ context.Context, req *searchv1.CompleteIDRequest) (*searchv1.CompleteIDResponse, error) {
+	id, err := nostr.ParseID((req.GetPrefix() + nostr.ID{}.String())[:2*len(nostr.ID{})])
+	return &searchv1.CompleteIDResponse{Ids: [][]byte{id[:]}}, err
 }

@@ -151,3 +151,45 @@ func FuzzRequest(f *testing.F) {
 		_, _ = wire.DecodeEvent(req.Event, wire.DefaultLimits())
 	})
 }
+
+func TestDeliver_WithholdsAudioThatTheRosterDoesNotCover(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		sender byte
+		gaps   int
+		size   int
+	}{
+		"sender is not in the roster": {2, 1, maxFrameBytes},
+		"roster is unconfirmed":       {1, 2, maxFrameBytes},
+		"frame is too large":          {1, 1, maxFrameBytes + 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			srv, err := New(Config{}, Deps{Meter: noop.Meter{}})
+			require.NoError(t, err)
+			listener, client := connect(t, srv)
+			r := &room{srv: srv, local: map[*peer]struct{}{listener: {}}, gaps: tt.gaps, checked: 1}
+			r.setRosterLocked(rosterOf(1, 1))
+			payload := make([]byte, len(uuid.UUID{})+tt.size)
+			payload[0] = tt.sender
+			r.deliver(t.Context(), payload)
+			listener.conn.SendEvents(textFrame("next"))
+			typ, _, err := client.Read(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, websocket.MessageText, typ)
+		})
+	}
+}
+
+func TestApply_ClosesAPeerThatTheRosterHasLost(t *testing.T) {
+	t.Parallel()
+	srv, err := New(Config{}, Deps{Meter: noop.Meter{}})
+	require.NoError(t, err)
+	lost, client := connect(t, srv)
+	r := &room{srv: srv, local: map[*peer]struct{}{lost: {}}}
+	r.apply(rosterOf(1, 1))
+	require.True(t, lost.closing.Load())
+	_, _, err = client.Read(t.Context())
+	require.Equal(t, websocket.StatusTryAgainLater, websocket.CloseStatus(err))
+	require.ErrorContains(t, err, "admission expired")
+}

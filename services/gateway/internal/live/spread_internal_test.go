@@ -1,12 +1,15 @@
 package live
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 )
 
 func TestSpread_ReplicasNeeded(t *testing.T) {
@@ -85,4 +88,16 @@ func TestRegisterLater_SkipsClosedLookup(t *testing.T) {
 	lv.registerDeferred(time.Now().Add(minDelay))
 	require.Len(t, l.queue, 1)
 	require.Equal(t, int64(2), l.queue[0].GetSubscribe().GetCommunity())
+}
+
+func TestEnqueue_FailsALinkWhoseQueueIsFull(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancelCause(t.Context())
+	defer cancel(nil)
+	l := &link{cancel: cancel, queue: make([]*fanoutv1.Command, maxQueued-1)}
+	l.enqueue(&fanoutv1.Command{})
+	require.NoError(t, ctx.Err())
+	l.enqueue(&fanoutv1.Command{})
+	require.ErrorIs(t, context.Cause(ctx), errQueueFull)
+	require.Len(t, l.queue, maxQueued)
 }

@@ -7,11 +7,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/local"
@@ -81,6 +83,23 @@ func (r *replicated) checkPositions(t *testing.T) {
 	require.NoError(t, writers.Wait())
 }
 
+// checkStandbyAsPrimary verifies that reads fail if the primary's address leads to a standby.
+func (r *replicated) checkStandbyAsPrimary(t *testing.T, standby *pgxpool.Pool) {
+	t.Helper()
+	s := New(standby, time.Minute, time.Minute, nil)
+	observe := func(*plan.Plan, time.Duration, int) {}
+	rows, _ := plan.Rows(&nostr.Filter{}, r.reader, 1, 1<<20)
+	_, _, err := s.Query(t.Context(), r.reader, nil, []plan.Plan{rows}, observe)
+	assert.ErrorIs(t, err, errStandby, "query")
+	keys, _ := plan.Keys(&nostr.Filter{}, r.reader, 1)
+	_, _, err = s.Keys(t.Context(), keys, observe)
+	assert.ErrorIs(t, err, errStandby, "walk")
+	_, err = s.Heads(t.Context(), []int64{int64(r.reader.Community)})
+	assert.ErrorIs(t, err, errStandby, "heads")
+	_, _, err = s.Log(t.Context(), r.reader.Community, commitlog.Position{})
+	assert.ErrorIs(t, err, errStandby, "log")
+}
+
 func TestReplica_IsFreshOrBypassed(t *testing.T) {
 	t.Parallel()
 	pgtest.Isolate(t)
@@ -93,6 +112,7 @@ func TestReplica_IsFreshOrBypassed(t *testing.T) {
 	primary, standby := pgtest.NewAs(t, "apiary_search"), openPool(t, url, "apiary_search", true)
 	r.connect(primary, standby, time.Minute)
 	r.checkPositions(t)
+	r.checkStandbyAsPrimary(t, standby)
 
 	// After a failover, a standby of the old primary can be ahead by position but miss a revocation.
 	promoted := fixture.New(t.Context(), openPool(t, otherURL, "", true))
