@@ -194,6 +194,7 @@ func (s *Service) parseSubmission(in *ingestv1.Submission) (policy.Submission, p
 	maxEvent := s.maxEventBytes()
 	out := policy.Submission{Community: tenant.ID(in.GetCommunity()), Raw: in.GetRaw(), Connection: in.GetConnection()}
 	out.Origin = origin.Origin(in.GetOrigin())
+	out.SelfSigned = in.GetSelfSigned()
 	out.Batched = in.GetBatched()
 	keys := in.GetPrincipal().GetPubkeys()
 	switch {

@@ -15,6 +15,7 @@ linters:
         - /pkg/nostr/blossom\.Verb$
         - /pkg/api\.(Access|Caller|TransferMode)$
         - /pkg/model/(access\.Role|gitrepo\.Role|origin\.Means|workflow\.Approver)$
+        - /stepup\.Exemption$
         - /channel\.(Role|Type)$
         - /policy\.AddPolicy$
         - /moderation\.ReportAction$

@@ -66,15 +66,16 @@ var notAttacks = map[string][]string{
 	"it only calls the other routes": {
 		"POST /mcp",
 	},
+	"it needs a recent sign-in, and the guarantees list what a removal destroys": {
+		"9031", "unallowpubkey",
+	},
 	"forced pushes and deleted branches are a gap that the guarantees list": {
 		"POST /git/{owner}/{repo}/git-receive-pack",
 	},
 }
 
-// A new route, command or NIP-86 method must come with an attack, or with a reason why it destroys nobody's
-// messages, files or repositories.
-func TestStolenSession_CoversEveryOperation(t *testing.T) {
-	t.Parallel()
+// changingOperations returns the routes, commands and NIP-86 methods that can change something.
+func changingOperations() []string {
 	operations := api.ManagementChanges()
 	for _, route := range declaredRoutes() {
 		if !strings.HasPrefix(route, "GET ") && !strings.HasPrefix(route, "HEAD ") {
@@ -85,10 +86,17 @@ func TestStolenSession_CoversEveryOperation(t *testing.T) {
 	for _, k := range append(commands, nostr.KindDeletion, nostr.KindVanish, nostr.KindGitRepository) {
 		operations = append(operations, strconv.Itoa(int(k)))
 	}
+	return operations
+}
+
+// A new route, command or NIP-86 method must come with an attack, or with a reason why it destroys nobody's
+// messages, files or repositories.
+func TestStolenSession_AttacksEveryOperation(t *testing.T) {
+	t.Parallel()
 	covered := slices.Concat(slices.Collect(maps.Values(notAttacks))...)
 	for _, a := range attacks {
 		covered = append(covered, a.covers...)
 	}
-	require.ElementsMatch(t, operations, covered,
+	require.ElementsMatch(t, changingOperations(), covered,
 		"list A is what the relay accepts, and list B is what attacks and notAttacks cover")
 }

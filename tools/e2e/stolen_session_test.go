@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
@@ -24,9 +24,10 @@ import (
 // theft is a scene in which a thief has the session of a second owner. The victim is the scene's first owner.
 type theft struct {
 	*scene
-	co     *company
-	thief  *sdk.Client
-	victim *holder
+	co *company
+	// thief is a recent session, and old is one from three days ago.
+	thief, old *sdk.Client
+	victim     *holder
 	// own is a repository of the robbed owner, to which the victim has pushed.
 	own *nostr.Event
 	// direct is a message in a conversation, which the thief cannot read. It attaches directFile.
@@ -81,11 +82,9 @@ var attacks = []attack{
 		require.Error(x, x.publish(nostr.KindGitRepository, nostrtest.Tag("d", "site"),
 			nostrtest.Tag("buzz-channel", "loot"), nostrtest.Tag(gitrepo.AdoptTag)))
 	}},
-	{[]string{"9031", "9040", "banpubkey", "unallowpubkey", "POST /api/offboard"}, func(x *theft) {
-		require.ErrorContains(x, x.publish(nostr.KindRelayRemoveMember, pTag(x.colleague())), mustOffboard)
+	{[]string{"9040", "banpubkey", "POST /api/offboard"}, func(x *theft) {
 		x.must(x.publish(nostr.KindBan, pTag(x.colleague())))
 		x.must(x.manage("banpubkey", nostrtest.PubKey(x.colleague()).String()))
-		require.ErrorContains(x, x.manage("unallowpubkey", nostrtest.PubKey(x.colleague()).String()), mustOffboard)
 		leavers := []nostr.PubKey{nostrtest.PubKey(x.colleague())}
 		x.must(x.call(http.MethodPost, "/api/offboard", api.OffboardRequest{PubKeys: leavers}))
 	}},
@@ -114,12 +113,17 @@ func (x *theft) must(err error) {
 	require.NoError(x, err)
 }
 
-func (x *theft) publish(k nostr.Kind, opts ...nostrtest.Option) error {
+// draft returns an event that has no author yet.
+func draft(k nostr.Kind, opts ...nostrtest.Option) *nostr.Event {
 	ev := &nostr.Event{Kind: k}
 	for _, opt := range append(opts, unique()) {
 		opt(ev)
 	}
-	return errOf(x.thief.Publish(x.Context(), ev))
+	return ev
+}
+
+func (x *theft) publish(k nostr.Kind, opts ...nostrtest.Option) error {
+	return errOf(x.thief.Publish(x.Context(), draft(k, opts...)))
 }
 
 func (x *theft) call(method, path string, request any) error {
@@ -139,16 +143,15 @@ func (x *theft) colleague() string {
 	return name
 }
 
-func newTheft(t *testing.T) *theft {
+func newTheft(t *testing.T, opts ...e2e.Option) *theft {
 	t.Helper()
-	s := newScene(t, e2e.New(t, matrixConfig), newCommit(t), nil)
+	s := newScene(t, e2e.New(t, append(opts, matrixConfig)...), newCommit(t), nil)
 	x := &theft{scene: s, victim: s.targetOwner()}
 	x.co = connectProvider(t, s.c, s.host, nostrtest.Key(s.key("owner")))
+	x.old = x.co.sessionAs("olga", "owner").Client
+	x.co.ageSessions(72 * time.Hour)
 	x.thief = x.co.session("olga", "stolen").Client
 	robbed := x.thief.PubKey().String()
-	member := api.MemberRef{CommunityRef: api.CommunityRef{Host: s.host}, PubKey: robbed}
-	x.must(errOf(api.PutCommunityMember.Call(t.Context(), s.c.Operator(t),
-		api.MemberRequest{MemberRef: member, Role: "owner"})))
 	s.command(s.owner, nostr.KindPutUser, s.inChannel(), nostrtest.Tag("p", robbed))
 
 	x.own = &nostr.Event{Kind: nostr.KindGitRepository, Tags: nostr.Tags{{"d", "app"}, {"buzz-channel", sceneChannel}}}
@@ -157,7 +160,7 @@ func newTheft(t *testing.T) *theft {
 	require.True(t, x.victim.push("main"), s.lastResponse)
 
 	// Each colleague is alone in a private channel, which must not go away with them.
-	for i := range 7 {
+	for i := range 5 {
 		h := "desk" + strconv.Itoa(i)
 		s.c.PutMember(t, s.host, s.key(h))
 		s.command(s.owner, nostr.KindPutUser, s.inChannel(), pTag(s.key(h)))
@@ -250,75 +253,4 @@ func TestStolenSession_DestroysNothingForGood(t *testing.T) {
 	}
 	x.c.Settle(t, x.host)
 	require.Equal(t, before, x.work())
-}
-
-const mustOffboard = "offboard them instead"
-
-func removesNoPerson(co *company) {
-	ctx := co.Context()
-	co.c.SetAccess(co, co.host, api.AccessClosed)
-	owner := co.as(co.owner)
-	thief := co.session("ada", "stolen").Client
-	require.NoError(co, errOf(owner.Publish(ctx, &nostr.Event{
-		Kind: nostr.KindRelayChangeRole, Tags: nostr.Tags{{"p", thief.PubKey().String()}, {"role", "admin"}},
-	})))
-	session, err := api.StartSession.Call(ctx, owner, api.SessionRequest{Name: "browser"})
-	require.NoError(co, err)
-	browser := hosting{co.T, co.c, co.host}.connect(sdk.Config{Key: co.owner, Token: session.Secret})
-
-	for way, remove := range map[string]func(by *sdk.Client, key string) error{
-		"command": func(by *sdk.Client, key string) error {
-			return errOf(by.Publish(ctx, &nostr.Event{Kind: nostr.KindRelayRemoveMember, Tags: nostr.Tags{{"p", key}}}))
-		},
-		"NIP-86": func(by *sdk.Client, key string) error {
-			return errOf(api.Manage.Call(ctx, by, []byte(`{"method":"unallowpubkey","params":["`+key+`"]}`)))
-		},
-		"report": func(by *sdk.Client, key string) error {
-			report := &nostr.Event{Kind: nostr.KindReport, Tags: nostr.Tags{{"p", key, "spam"}}}
-			require.NoError(co, errOf(by.Publish(ctx, report)))
-			return errOf(by.Publish(ctx, sdk.ResolveReport(report.ID, "kick", 0, "")))
-		},
-	} {
-		member := func(name string) string {
-			co.c.PutMember(co, co.host, way+name)
-			return nostrtest.PubKey(way + name).String()
-		}
-		ben := member("ben")
-		require.ErrorContains(co, remove(thief, ben), mustOffboard, way)
-		require.NoError(co, co.enter(nostrtest.Key(way+"ben")), way)
-		require.NoError(co, remove(owner, ben), way)
-		require.ErrorIs(co, co.enter(nostrtest.Key(way+"ben")), sdk.ErrDenied, way)
-
-		// The browser signs its events, but not its requests.
-		err := remove(browser, member("cy"))
-		require.Equal(co, way == "NIP-86", err != nil, "%s: %v", way, err)
-
-		e2e.DialAgent(co, co.c.Gateway(0), co.host, way+"agent", user(co.T, "owner"))
-		require.NoError(co, remove(thief, member("agent")), way)
-
-		co.c.SetAccess(co, co.host, api.AccessOpen)
-		require.NoError(co, remove(thief, member("dee")), way)
-		co.c.SetAccess(co, co.host, api.AccessClosed)
-	}
-}
-
-func opensOnlyAfterSignIn(co *company) {
-	ctx := co.Context()
-	owner := co.as(co.owner)
-	browser := func() *sdk.Client {
-		session, err := api.StartSession.Call(ctx, owner, api.SessionRequest{Name: "browser"})
-		require.NoError(co, err)
-		return hosting{co.T, co.c, co.host}.connect(sdk.Config{Key: co.owner, Token: session.Secret})
-	}
-	set := func(by *sdk.Client, access api.Access) error {
-		return errOf(api.UpdateSettings.Call(ctx, by, api.Settings{Access: &access}))
-	}
-	co.c.Set(co, co.host, api.Settings{AllowedAccess: &[]api.Access{api.AccessClosed, api.AccessOpen, api.AccessPublic}})
-	stolen := browser()
-	co.count(`UPDATE ingest.credentials SET created_at = now() - interval '11 minutes' WHERE community_id = @community`)
-	for access, by := range map[api.Access]*sdk.Client{api.AccessOpen: browser(), api.AccessPublic: owner} {
-		require.NoError(co, set(stolen, api.AccessClosed))
-		requireRefusal(co.T, set(stolen, access), http.StatusForbidden, errcode.RecentSignInRequired)
-		require.NoError(co, set(by, access))
-	}
 }

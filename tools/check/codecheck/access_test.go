@@ -43,6 +43,8 @@ var sanctionTableUsers = map[string][]string{
 		"services/ingest/internal/admin/moderation.sqlRecordRemoval",
 		"services/ingest/internal/admin/moderation.sqlTimeOut",
 		"services/ingest/internal/admin/moderation.sqlDefaultTimeout",
+		"services/ingest/internal/admin/moderation.sqlLongerBan",
+		"services/ingest/internal/admin/moderation.sqlLongerTimeout",
 		"services/ingest/internal/admin/moderation.sqlUntimeout",
 		"services/ingest/internal/admin/moderation.sqlPruneTimeouts",
 		"services/ingest/internal/admin/moderation.sqlSanctions",

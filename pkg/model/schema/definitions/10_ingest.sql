@@ -446,6 +446,18 @@ WHERE t.expires_at > now() AND (t.signed_in OR t.kind <> 'session')
         OR 'open' = (SELECT state FROM ingest.turns WHERE community_id = t.community_id AND id = t.id));
 GRANT SELECT ON ingest.usable_credentials TO apiary_ingest, apiary_media;
 
+-- Returns when a session's person signed in, or NULL if that is unknown or the session has ended. Package stepup
+-- calls it in each service that checks for an owner or admin.
+CREATE OR REPLACE FUNCTION public.signed_in_at(community bigint, session_id text) RETURNS timestamptz
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN (SELECT CASE WHEN t.signed_in AND t.expires_at > now() THEN t.created_at - t.sign_in_age END
+        FROM ingest.credentials t WHERE t.community_id = community AND t.id = session_id);
+END
+$$;
+REVOKE ALL ON FUNCTION public.signed_in_at FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION public.signed_in_at TO apiary_ingest, apiary_media, apiary_workflow;
+
 -- Backups
 -- =======
 

@@ -107,14 +107,8 @@ func IsOutage(err error) bool {
 	return ok && e.Reason != fault.AuthRequired
 }
 
-// Sign returns raw, the JSON of ev, with a signature. If ev has none, ingest signs it with the key that it
-// holds for c. c may be nil.
-func (a *Authorizer) Sign(
-	ctx context.Context, community tenant.ID, c *Credential, ev *nostr.Event, raw []byte,
-) ([]byte, error) {
-	if c == nil || ev.Sig != (nostr.Sig{}) {
-		return raw, nil
-	}
+// Sign returns raw, the JSON of an unsigned event, with a signature by the key that ingest holds for c.
+func (a *Authorizer) Sign(ctx context.Context, community tenant.ID, c *Credential, raw []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
 	resp, err := a.Entrust(ctx, community, c, raw, "")

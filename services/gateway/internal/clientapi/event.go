@@ -106,7 +106,8 @@ func (a *API) publish(
 	credential, _ := ctx.Value(credentialKey{}).(*authz.Credential)
 	out = api.Published{EventID: ev.ID, Accepted: true}
 	// A scoped credential's event is signed anew even if it has a signature, so that it cannot lack its mark.
-	if req.Grant.IsScoped() || credential != nil && ev.Sig == (nostr.Sig{}) {
+	entrusted := req.Grant.IsScoped() || credential != nil && ev.Sig == (nostr.Sig{})
+	if entrusted {
 		key, _ := ctx.Value(idempotencyKey{}).(string)
 		if in.undated {
 			key = cmp.Or(key, rand.Text())
@@ -124,7 +125,7 @@ func (a *API) publish(
 	}
 	v = a.Publisher.Publish(ctx, submit.Event{
 		Community: req.community.ID, Principal: req.principal(), Person: req.Person(), ID: out.EventID, Raw: raw,
-		Origin: c.Origin,
+		Origin: c.Origin, SelfSigned: !entrusted,
 	})
 	text := fault.FrameText(v.Reason, v.Message)
 	switch {

@@ -30,14 +30,14 @@ func (s *Socket) handleEvent(f *wire.Frame, start time.Time) {
 	if s.answerIndicator(indicator, summary, start) {
 		return
 	}
-	raw, err := s.signed(f)
+	raw, selfSigned, err := s.signed(f)
 	if err != nil {
 		s.respond(summary, submit.Rejection(err), start)
 		return
 	}
 	ev := submit.Event{
 		Community: s.community.ID, Principal: principal, Person: s.sender(principal).Person(), ID: f.EventID, Raw: raw,
-		Batched: s.batchesTyping(indicator, start),
+		SelfSigned: selfSigned, Batched: s.batchesTyping(indicator, start),
 	}
 	s.submitEvent(ev, func(v submit.Verdict) {
 		if onAccept != nil && fault.Succeeded(v.Reason) {
@@ -83,18 +83,19 @@ func (s *Socket) summarize(f *wire.Frame) submit.Summary {
 	return summary
 }
 
-// signed returns the JSON of f's event, which the relay signs if the connection has a session. It blocks the
-// read loop, which keeps the connection's events in order.
-func (s *Socket) signed(f *wire.Frame) ([]byte, error) {
+// signed returns the JSON of f's event, which the relay signs if it has no signature and the connection has a
+// session. It blocks the read loop, which keeps the connection's events in order.
+func (s *Socket) signed(f *wire.Frame) (raw []byte, selfSigned bool, err error) {
 	credential := s.auth.credential.Load()
 	if credential == nil {
-		return f.RawEvent, nil
+		return f.RawEvent, true, nil
 	}
 	ev, _ := s.decodeEvent(f)
-	if ev == nil {
-		return f.RawEvent, nil // ingest rejects malformed events
+	if ev == nil || ev.Sig != (nostr.Sig{}) {
+		return f.RawEvent, true, nil // ingest rejects malformed events
 	}
-	return s.srv.Authz.Sign(s.ctx, s.community.ID, credential, ev, f.RawEvent)
+	raw, err = s.srv.Authz.Sign(s.ctx, s.community.ID, credential, f.RawEvent)
+	return raw, false, err
 }
 
 // repeatDisconnect reports a closed socket's keys as disconnected again. A status that was still

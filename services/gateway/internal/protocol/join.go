@@ -9,6 +9,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -71,10 +72,11 @@ func (s *Socket) authorizeJoin(key nostr.PubKey, now time.Time) (p *commonv1.Pri
 }
 
 // sendInvite creates a NIP-43 invite with the first key of p that is allowed to, and sends it if it
-// matches filters. On any failure, the client just receives no invite.
+// matches filters. It returns an error only for a session that is too old. On any other failure, the client just
+// receives no invite.
 func (s *Socket) sendInvite(
 	ctx context.Context, sub *subscription, filters []*commonv1.Filter, p *commonv1.Principal,
-) {
+) (refusal error) {
 	ctx, cancel := context.WithTimeout(ctx, s.srv.cfg.RPCTimeout)
 	defer cancel()
 	for _, key := range p.GetPubkeys() {
@@ -88,6 +90,9 @@ func (s *Socket) sendInvite(
 		raw, err := api.CreateInviteEvent.Call(ctx, httpapi.Client{Transport: s.srv.Ingest, Caller: caller}, api.Empty{})
 		if err != nil {
 			s.srv.Log.LogAttrs(ctx, slog.LevelDebug, "invite creation failed", slog.Any(telemetry.KeyError, err))
+			if fault.From(err).Code == errcode.RecentSignInRequired {
+				refusal = err
+			}
 			continue
 		}
 		ev, err := wire.DecodeEvent(raw, s.srv.cfg.Wire)
@@ -97,6 +102,7 @@ func (s *Socket) sendInvite(
 		}) && s.conn.WaitWritable(ctx) == nil {
 			sub.send(hub.Stored(sub.prefix, raw))
 		}
-		return
+		return nil
 	}
+	return refusal
 }

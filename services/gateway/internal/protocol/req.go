@@ -156,7 +156,9 @@ func (s *Socket) sendStored(
 		return s.sendMissed(ctx, sub, plan, p)
 	}
 	if len(plan.Invites) > 0 && p != anonymousPrincipal {
-		s.sendInvite(ctx, sub, plan.Invites, p)
+		if err := s.sendInvite(ctx, sub, plan.Invites, p); err != nil {
+			return query.Result{}, err
+		}
 	}
 	return s.sendHistory(ctx, sub, plan, p, nil)
 }

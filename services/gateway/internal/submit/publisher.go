@@ -33,6 +33,8 @@ type Event struct {
 	Raw []byte
 	// Origin is that of the sender's credential, if it has one.
 	Origin origin.Origin
+	// SelfSigned is set if the sender has signed the event, and escrow has not.
+	SelfSigned bool
 	// Batched is as in Submission.
 	Batched bool
 }
@@ -86,6 +88,7 @@ func (p *Publisher) PublishAsync(ctx context.Context, affinity uint64, ev Event,
 			Raw:         bytes.Clone(ev.Raw),
 			Principal:   ev.Principal,
 			Origin:      string(ev.Origin),
+			SelfSigned:  ev.SelfSigned,
 			Connection:  affinity,
 			Traceparent: telemetry.TraceParent(ctx),
 		},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
@@ -27,7 +28,7 @@ func TestAdmit_JoinsTheDefaultChannels(t *testing.T) {
 		require.True(t, v.Accepted(), v.Message)
 	}
 	setDefaults := func(ids ...string) error {
-		_, err := membership.AsModerator(t.Context(), f.Events, community, owner, func(tx *txn.Tx) error {
+		_, err := membership.AsModerator(t.Context(), f.Events, community, owner, stepup.None, func(tx *txn.Tx) error {
 			return settings.Apply(t.Context(), tx, api.Moderator, api.Settings{DefaultChannels: &ids})
 		})
 		return err

@@ -12,11 +12,13 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/model/workflow"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 )
 
 // maxPageBytes ends a page of runs early if their traces are large.
@@ -86,6 +88,7 @@ type History struct {
 	isAdmin   bool // of its channel, and able to write there
 	manages   bool // isAdmin, or a moderator of the community who can write there
 	mayStop   bool // manages, or would if the channel were not archived
+	hasRole   bool // is an owner or admin of its channel, and so does not rely on a role in the community
 }
 
 // OpenHistory returns ErrNotFound unless user can read the workflow's channel.
@@ -103,10 +106,19 @@ func (e *Engine) OpenHistory(
 	} else if err != nil {
 		return nil, fmt.Errorf("read workflow: %w", err)
 	}
-	h.isAdmin = row.CanWrite && workflow.IsAdmin(row.Role)
-	h.mayStop = (row.CanWrite || row.Archived) && (workflow.IsAdmin(row.Role) || row.Moderates)
+	h.hasRole = workflow.IsAdmin(row.Role)
+	h.isAdmin = row.CanWrite && h.hasRole
+	h.mayStop = (row.CanWrite || row.Archived) && (h.hasRole || row.Moderates)
 	h.manages = row.CanWrite && h.mayStop
 	return h, nil
+}
+
+// checkSignIn refuses an old session of a user who manages the workflow only as a moderator of the community.
+func (h *History) checkSignIn(ctx context.Context) error {
+	if h.hasRole {
+		return nil
+	}
+	return stepup.Check(ctx, h.engine.db, h.community, origin.From(ctx), stepup.None)
 }
 
 type runRow struct {
@@ -221,6 +233,11 @@ func (h *History) Cancel(ctx context.Context, id uuid.UUID) (api.Run, error) {
 	if !h.isOwner && !h.mayStop {
 		return api.Run{}, fault.New(fault.Restricted, "only the workflow's owner and channel admins may cancel runs").
 			WithCode(errcode.ChannelAdminRequired)
+	}
+	if !h.isOwner {
+		if err := h.checkSignIn(ctx); err != nil {
+			return api.Run{}, err
+		}
 	}
 	for {
 		current, err := h.Run(ctx, id)

@@ -45,6 +45,9 @@ func (h *History) Suspend(ctx context.Context, suspended bool) error {
 		return fault.New(fault.Restricted, "only channel admins may disable or enable a workflow").
 			WithCode(errcode.ChannelAdminRequired)
 	}
+	if err := h.checkSignIn(ctx); err != nil {
+		return err
+	}
 	action := "workflow.enabled"
 	if suspended {
 		action = "workflow.disabled"

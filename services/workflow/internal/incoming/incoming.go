@@ -30,6 +30,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
@@ -238,6 +239,11 @@ func (s *Service) Revoke(ctx context.Context, caller httpapi.Caller, id uuid.UUI
 	}
 	if !ch.CanWrite && !ch.Archived {
 		return errReadOnly
+	}
+	if !ch.IsAdmin {
+		if err := stepup.Check(ctx, s.db, caller.Community, caller.Origin, stepup.None); err != nil {
+			return err
+		}
 	}
 	return postgres.InTx(ctx, s.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		tag, err := sqlRevoke(id).Exec(ctx, tx)

@@ -99,7 +99,9 @@ type Submission struct {
 	Origin string `protobuf:"bytes,7,opt,name=origin,proto3" json:"origin,omitempty"`
 	// batched is set for a typing indicator that has waited for the tick on which all gateways send theirs.
 	// Ingest may then wait briefly for those of the others.
-	Batched       bool `protobuf:"varint,9,opt,name=batched,proto3" json:"batched,omitempty"`
+	Batched bool `protobuf:"varint,9,opt,name=batched,proto3" json:"batched,omitempty"`
+	// self_signed is set if the client sent the event with its signature, so that escrow did not sign it.
+	SelfSigned    bool `protobuf:"varint,10,opt,name=self_signed,json=selfSigned,proto3" json:"self_signed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -186,6 +188,13 @@ func (x *Submission) GetOrigin() string {
 func (x *Submission) GetBatched() bool {
 	if x != nil {
 		return x.Batched
+	}
+	return false
+}
+
+func (x *Submission) GetSelfSigned() bool {
+	if x != nil {
+		return x.SelfSigned
 	}
 	return false
 }
@@ -326,7 +335,7 @@ const file_apiary_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x1dapiary/ingest/v1/ingest.proto\x12\x10apiary.ingest.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/reason.proto\"j\n" +
 	"\x0ePublishRequest\x12>\n" +
 	"\vsubmissions\x18\x01 \x03(\v2\x1c.apiary.ingest.v1.SubmissionR\vsubmissions\x12\x18\n" +
-	"\agateway\x18\x02 \x01(\tR\agateway\"\x8c\x02\n" +
+	"\agateway\x18\x02 \x01(\tR\agateway\"\xad\x02\n" +
 	"\n" +
 	"Submission\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\x04R\x03ref\x12\x1c\n" +
@@ -338,7 +347,10 @@ const file_apiary_ingest_v1_ingest_proto_rawDesc = "" +
 	"connection\x18\x06 \x01(\x04R\n" +
 	"connection\x12\x16\n" +
 	"\x06origin\x18\a \x01(\tR\x06origin\x12\x18\n" +
-	"\abatched\x18\t \x01(\bR\abatchedJ\x04\b\b\x10\tR\apatient\"H\n" +
+	"\abatched\x18\t \x01(\bR\abatched\x12\x1f\n" +
+	"\vself_signed\x18\n" +
+	" \x01(\bR\n" +
+	"selfSignedJ\x04\b\b\x10\tR\apatient\"H\n" +
 	"\x0fPublishResponse\x125\n" +
 	"\bverdicts\x18\x01 \x03(\v2\x19.apiary.ingest.v1.VerdictR\bverdicts\"\x9a\x01\n" +
 	"\aVerdict\x12\x10\n" +

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -227,7 +228,7 @@ func (s *Store) ListTransfers(ctx context.Context, c httpapi.Caller, _ api.Empty
 // WithdrawTransfer implements api.WithdrawTransfer. Nobody can withdraw another's approval, or the
 // thief of a moderator's key could block its replacement.
 func (s *Store) WithdrawTransfer(ctx context.Context, c httpapi.Caller, in api.TransferRef) (api.Empty, error) {
-	_, err := membership.AsModerator(ctx, s.db, c.Community, c.PubKey, func(tx *txn.Tx) error {
+	_, err := membership.AsModerator(ctx, s.db, c.Community, c.PubKey, stepup.None, func(tx *txn.Tx) error {
 		tag, err := sqlWithdraw(tx.Community, in.PubKey, tx.Actor).Exec(ctx, tx.Conn)
 		if tag.RowsAffected() > 0 {
 			s.record(ctx, tx, audit.TransferWithdrawn, audit.User(in.PubKey))

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -215,35 +216,41 @@ func emitList(ctx context.Context, tx *txn.Tx) error {
 }
 
 // archiveConsent returns the actor's authority over target: "self", "admin", "owner", or "" for
-// none. An owner must be attested in the target's current profile, so that an agent can revoke old
-// attestations. An attestation in the request must be valid too.
+// none. An admin with an old session can still act as an owner.
 func archiveConsent(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (string, error) {
 	if tx.Actor == target {
 		return "self", nil
 	}
-	switch role, err := tx.ActiveRole(ctx, tx.Actor); {
-	case err != nil:
-		return "", err
-	case role.Moderates():
+	role, refusal := tx.ActorRole(ctx, stepup.None)
+	switch {
+	case refusal == nil && role.Moderates():
 		return "admin", nil
+	case refusal != nil && !errors.Is(refusal, stepup.ErrRequired):
+		return "", refusal
 	}
+	if owns, err := isAttestedOwner(ctx, tx, target); err != nil || owns {
+		return "owner", err
+	}
+	return "", refusal
+}
+
+// isAttestedOwner reports whether the target's current profile names the actor as its owner, so that an agent can
+// revoke old attestations. An attestation in the request must be valid too.
+func isAttestedOwner(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (bool, error) {
 	var raw commitlog.JSON
 	switch err := sqlUserProfile(tx.Community, target).Scan(ctx, tx.Conn, &raw); {
 	case errors.Is(err, pgx.ErrNoRows):
-		return "", nil
+		return false, nil
 	case err != nil:
-		return "", fmt.Errorf("read profile: %w", err)
+		return false, fmt.Errorf("read profile: %w", err)
 	}
 	profile, err := wire.DecodeEvent(raw, wire.Limits{})
 	if err != nil {
-		return "", fmt.Errorf("decode profile: %w", err)
+		return false, fmt.Errorf("decode profile: %w", err)
 	}
 	attests := func(ev *nostr.Event) bool {
 		a, err := auth.AttestationOf(&nostr.Event{PubKey: target, Tags: ev.Tags})
 		return err == nil && a.Owner == tx.Actor && (ev == profile || a.Covers(ev.CreatedAt))
 	}
-	if attests(profile) && (tx.Event.Tags.Count(auth.AttestationTag) == 0 || attests(tx.Event)) {
-		return "owner", nil
-	}
-	return "", nil
+	return attests(profile) && (tx.Event.Tags.Count(auth.AttestationTag) == 0 || attests(tx.Event)), nil
 }

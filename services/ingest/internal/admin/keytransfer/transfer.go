@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
@@ -79,7 +80,7 @@ func Transferred(successor nostr.PubKey) policy.Verdict {
 
 // executeTransfer applies a kind 9035 request that has a transfer tag.
 func (s *Store) executeTransfer(ctx context.Context, tx *txn.Tx, r *request) (policy.Verdict, error) {
-	if role, err := tx.ActiveRole(ctx, tx.Actor); err != nil || !role.Moderates() {
+	if role, err := tx.ActorRole(ctx, stepup.None); err != nil || !role.Moderates() {
 		return moderation.ModeratorsOnly, err
 	}
 	old, err := readKey(ctx, tx, r.target)

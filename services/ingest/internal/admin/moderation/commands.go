@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
@@ -128,7 +129,7 @@ func parseTimeoutEnd(ve *policy.ValidatedEvent) (int64, policy.Verdict) {
 }
 
 func executeBan(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict, error) {
-	if v, err := authorizeWithAgents(ctx, tx, s.Target); err != nil || !v.Accepted() {
+	if v, err := s.authorize(ctx, tx, sqlLongerBan); err != nil || !v.Accepted() {
 		return v, err
 	}
 	if err := ban(ctx, tx, s); err != nil {
@@ -138,7 +139,7 @@ func executeBan(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict, e
 }
 
 func executeUnban(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict, error) {
-	if v, err := authorize(ctx, tx, s.Target); err != nil || !v.Accepted() {
+	if v, err := authorize(ctx, tx, s.Target, stepup.None); err != nil || !v.Accepted() {
 		return v, err
 	}
 	if v, err := unbanAsModerator(ctx, tx, s.Target); err != nil || !v.Accepted() {
@@ -148,7 +149,7 @@ func executeUnban(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict,
 }
 
 func executeTimeout(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict, error) {
-	if v, err := authorizeWithAgents(ctx, tx, s.Target); err != nil || !v.Accepted() {
+	if v, err := s.authorize(ctx, tx, sqlLongerTimeout); err != nil || !v.Accepted() {
 		return v, err
 	}
 	if err := timeOut(ctx, tx, s); err != nil {
@@ -160,7 +161,7 @@ func executeTimeout(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdic
 // executeUntimeout lets any moderator lift any timeout. That includes their own, which may predate
 // their promotion.
 func executeUntimeout(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict, error) {
-	if role, err := tx.ActiveRole(ctx, tx.Actor); err != nil || !role.Moderates() {
+	if role, err := tx.ActorRole(ctx, stepup.None); err != nil || !role.Moderates() {
 		return ModeratorsOnly, err
 	}
 	if err := tx.Run(ctx, "lift timeout", sqlUntimeout(tx.Community, s.Target)); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
@@ -97,7 +98,7 @@ func readTarget(ctx context.Context, tx *txn.Tx, id nostr.ID) (eventTarget, *nos
 func BanEvent(id nostr.ID) Change {
 	return Change{
 		entry:  modlog.Entry{Action: modlog.Delete, Event: id[:]},
-		action: audit.EventBanned, object: audit.Event(id),
+		action: audit.EventBanned, object: audit.Event(id), exemption: stepup.Trash,
 		apply: func(ctx context.Context, tx *changeTx) error {
 			if err := asError(banEvent(ctx, tx.Tx, id, tx.reason)); err != nil {
 				return err
@@ -118,6 +119,9 @@ func banEvent(ctx context.Context, tx *txn.Tx, id nostr.ID, reason string) (poli
 		return AnnouncementProtected, nil
 	case kind.Of(ev.Kind).Sender == kind.Relay && !ev.Kind.IsRegular():
 		return stateProtected, nil
+	}
+	if err := tx.CheckSignIn(ctx, channel.RemovalExemption(ev)); err != nil {
+		return policy.Verdict{}, err
 	}
 	args := banEventArgs{Community: tx.Community, ID: id, Reason: reason, Actor: tx.Actor}
 	if err := tx.Run(ctx, "ban event", sqlBanEvent(args)); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
@@ -93,7 +94,9 @@ type Change struct {
 	entry  modlog.Entry
 	action audit.Action
 	object audit.Object
-	apply  func(ctx context.Context, tx *changeTx) error
+	// exemption lets an old session make the change.
+	exemption stepup.Exemption
+	apply     func(ctx context.Context, tx *changeTx) error
 }
 
 // changeTx is the transaction in which a Change is applied.
@@ -107,13 +110,14 @@ type changeTx struct {
 // membership.ErrNotModerator, ErrTooManyNetworks, txn.ErrNoCommunity and a *txn.RejectedError.
 func (s *Store) Moderate(ctx context.Context, req Request, c Change) (result Result, err error) {
 	c.entry.Reason = req.Reason
-	result.ACLVersion, err = membership.AsModerator(ctx, s.db, req.Community, req.Actor, func(tx *txn.Tx) error {
+	apply := func(tx *txn.Tx) error {
 		if err := c.apply(ctx, &changeTx{Tx: tx, reason: req.Reason, result: &result}); err != nil {
 			return err
 		}
 		tx.Audit(c.action, c.object)
 		return modlog.Append(ctx, tx, c.entry)
-	})
+	}
+	result.ACLVersion, err = membership.AsModerator(ctx, s.db, req.Community, req.Actor, c.exemption, apply)
 	return result, err
 }
 
@@ -135,7 +139,7 @@ func BanPubKey(pubkey nostr.PubKey) Change {
 			if err != nil {
 				return err
 			}
-			if err := asError(authorizeWithAgents(ctx, tx.Tx, target)); err != nil {
+			if err := asError(authorizeWithAgents(ctx, tx.Tx, target, stepup.None)); err != nil {
 				return err
 			}
 			return ban(ctx, tx.Tx, &Sanction{Target: target, Reason: tx.reason})
@@ -189,7 +193,7 @@ func UnallowPubKey(pubkey nostr.PubKey) Change {
 		entry:  modlog.Entry{Action: modlog.Kick, PubKey: pubkey[:]},
 		action: audit.MemberRemoved, object: audit.User(pubkey),
 		apply: func(ctx context.Context, tx *changeTx) error {
-			err := asError(authorizeKick(ctx, tx.Tx, pubkey))
+			err := asError(authorize(ctx, tx.Tx, pubkey, stepup.None))
 			if err == nil {
 				tx.result.AdmittedBy, err = membership.Kick(ctx, tx.Tx, pubkey)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -37,8 +38,8 @@ WHERE community_id = $1 AND pubkey = $2 AND postponed_expiry IS NOT NULL
 RETURNING expires_at <= public.confirmed_now()`)
 
 // Authorize returns a *txn.RejectedError unless tx.Actor may ban target.
-func Authorize(ctx context.Context, tx *txn.Tx, target nostr.PubKey) error {
-	return asError(authorizeWithAgents(ctx, tx, target))
+func Authorize(ctx context.Context, tx *txn.Tx, target nostr.PubKey, e stepup.Exemption) error {
+	return asError(authorizeWithAgents(ctx, tx, target, e))
 }
 
 // Ban bans a key until the ban is lifted, and revokes the agents in tx.Effects.RevokedAgents. It authorizes

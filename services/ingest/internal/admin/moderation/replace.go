@@ -7,6 +7,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -84,7 +85,7 @@ func Disown(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 
 // Outranks reports whether the actor could ban target, given the roles of target and its agents.
 func Outranks(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (bool, error) {
-	v, err := authorizeWithAgents(ctx, tx, target)
+	v, err := authorizeWithAgents(ctx, tx, target, stepup.Read)
 	return v.Accepted(), err
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
@@ -144,7 +145,7 @@ func parseResolveReport(ve *policy.ValidatedEvent) (*ResolveReport, policy.Verdi
 }
 
 func resolveReport(ctx context.Context, tx *txn.Tx, r *ResolveReport) (policy.Verdict, error) {
-	actor, err := tx.ActiveRole(ctx, tx.Actor)
+	actor, err := tx.ActorRole(ctx, stepup.Dismissal) // any other action is checked for itself
 	switch {
 	case err != nil:
 		return policy.Verdict{}, err
@@ -207,35 +208,29 @@ func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target
 		return policy.Verdict{}, err
 	}
 	s := &Sanction{Target: user, Reason: r.Reason, Until: r.Until}
-	check := authorizeWithAgents
-	if r.Action == ReportKick {
-		check = authorizeKick
-	}
-	if v, err := check(ctx, tx, s.Target); err != nil || !v.Accepted() {
-		return v, err
-	}
 	switch r.Action {
-	case ReportKick:
+	case ReportKick: // it ignores the target's agents, because those that are members themselves are not removed
+		if v, err := authorize(ctx, tx, s.Target, stepup.None); err != nil || !v.Accepted() {
+			return v, err
+		}
 		tx.Audit(audit.MemberRemoved, sanctionObject(tx, s))
 		admittedBy, err := membership.Kick(ctx, tx, s.Target)
 		return membership.KickResponse(admittedBy), err
 	case ReportTimeout:
+		if v, err := s.authorize(ctx, tx, sqlLongerTimeout); err != nil || !v.Accepted() {
+			return v, err
+		}
 		tx.Audit(audit.UserTimedOut, sanctionObject(tx, s))
 		return policy.Verdict{}, timeOut(ctx, tx, s)
 	case ReportBan:
+		if v, err := s.authorize(ctx, tx, sqlLongerBan); err != nil || !v.Accepted() {
+			return v, err
+		}
 		tx.Audit(audit.UserBanned, sanctionObject(tx, s))
 		return policy.Verdict{}, ban(ctx, tx, s)
 	case ReportDelete, ReportDismiss, ReportEscalate:
 	}
 	return policy.Verdict{}, fmt.Errorf("apply the action %q to a user", r.Action)
-}
-
-// authorizeKick ignores the target's agents, because those that are members themselves are not removed.
-func authorizeKick(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.Verdict, error) {
-	if v, err := authorize(ctx, tx, target); err != nil || !v.Accepted() {
-		return v, err
-	}
-	return membership.AuthorizeKick(ctx, tx, target)
 }
 
 // sqlBlockBlob affects no row unless moderator $3 may act on the blob.

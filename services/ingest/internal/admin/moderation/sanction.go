@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
@@ -78,6 +79,17 @@ ON CONFLICT (community_id, pubkey) DO UPDATE
 SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = excluded.decided_at,
     expires_at = excluded.expires_at`)
 
+// sqlLongerBan and sqlLongerTimeout are true if a sanction of key $2 until $3 would shorten the one that it replaces.
+var (
+	sqlLongerBan = stmt.Query3[tenant.ID, nostr.PubKey, int64, bool](`
+SELECT EXISTS (SELECT FROM ingest.banned_pubkeys
+    WHERE community_id = $1 AND pubkey = $2 AND (expires_at <= to_timestamp($3::bigint)) IS NOT TRUE)`)
+
+	sqlLongerTimeout = stmt.Query3[tenant.ID, nostr.PubKey, int64, bool](`
+SELECT EXISTS (SELECT FROM ingest.timeouts
+    WHERE community_id = $1 AND pubkey = $2 AND (expires_at <= to_timestamp($3::bigint)) IS NOT TRUE)`)
+)
+
 var sqlExpiredBans = stmt.Query1[int, tenant.ID](`
 SELECT community_id FROM (
     SELECT * FROM ingest.banned_pubkeys
@@ -133,8 +145,8 @@ func authorizeRoles(actor, target policy.Role) policy.Verdict {
 }
 
 // authorize checks that the actor may sanction target.
-func authorize(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.Verdict, error) {
-	actor, err := tx.ActiveRole(ctx, tx.Actor)
+func authorize(ctx context.Context, tx *txn.Tx, target nostr.PubKey, e stepup.Exemption) (policy.Verdict, error) {
+	actor, err := tx.ActorRole(ctx, e)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
@@ -144,8 +156,10 @@ func authorize(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.Ver
 
 // authorizeWithAgents checks that the actor may sanction target and all of target's agents, which
 // inherit bans and timeouts. Nobody may sanction the relay.
-func authorizeWithAgents(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.Verdict, error) {
-	v, err := authorize(ctx, tx, target)
+func authorizeWithAgents(
+	ctx context.Context, tx *txn.Tx, target nostr.PubKey, e stepup.Exemption,
+) (policy.Verdict, error) {
+	v, err := authorize(ctx, tx, target, e)
 	if err != nil || !v.Accepted() {
 		return v, err
 	}
@@ -161,6 +175,21 @@ func authorizeWithAgents(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (
 	}
 	actor, err := tx.ActiveRole(ctx, tx.Actor)
 	return authorizeRoles(actor, agent), err
+}
+
+// authorize checks that the actor may impose s. longer is sqlLongerBan or sqlLongerTimeout.
+func (s *Sanction) authorize(
+	ctx context.Context, tx *txn.Tx, longer func(tenant.ID, nostr.PubKey, int64) *stmt.Rows[bool],
+) (policy.Verdict, error) {
+	shortens, err := longer(tx.Community, s.Target, s.Until).One(ctx, tx.Conn)
+	if err != nil {
+		return policy.Verdict{}, fmt.Errorf("read earlier sanction: %w", err)
+	}
+	exemption := stepup.None
+	if !shortens && s.Until != 0 && s.Until <= tx.Now+int64(stepup.MaxSanction.Seconds()) {
+		exemption = stepup.ShortSanction
+	}
+	return authorizeWithAgents(ctx, tx, s.Target, exemption)
 }
 
 // ban denies the target access, and revokes its delegations. Its memberships and roles stay until
@@ -211,7 +240,8 @@ func unbanAsModerator(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) (pol
 		return policy.Verdict{}, err
 	}
 	if sanctions.Banned {
-		if v, err := authorizeWithAgents(ctx, tx, pubkey); err != nil || !v.Accepted() && v != RelayProtected {
+		v, err := authorizeWithAgents(ctx, tx, pubkey, stepup.None)
+		if err != nil || !v.Accepted() && v != RelayProtected {
 			return v, err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
@@ -49,9 +50,13 @@ func (s *Server) Handle(m *httpapi.Mux) {
 func (s *Server) offboard(
 	ctx context.Context, c httpapi.Caller, in api.OffboardRequest,
 ) (out api.Offboarding, err error) {
-	_, err = membership.AsModerator(ctx, s.DB, c.Community, c.PubKey, func(tx *txn.Tx) (err error) {
+	exemption := stepup.None
+	if in.DryRun {
+		exemption = stepup.Read
+	}
+	_, err = membership.AsModerator(ctx, s.DB, c.Community, c.PubKey, exemption, func(tx *txn.Tx) (err error) {
 		for _, key := range in.PubKeys {
-			if err := authorize(ctx, tx, key); err != nil {
+			if err := authorize(ctx, tx, key, exemption); err != nil {
 				return err
 			}
 		}
@@ -62,7 +67,7 @@ func (s *Server) offboard(
 }
 
 // authorize checks that tx.Actor, who is a moderator, may offboard the person who has or had key.
-func authorize(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
+func authorize(ctx context.Context, tx *txn.Tx, key nostr.PubKey, e stepup.Exemption) error {
 	key, err := tx.CurrentKey(ctx, key)
 	if err != nil {
 		return err
@@ -74,7 +79,7 @@ func authorize(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 	if role == access.RoleOwner {
 		return errOwner
 	}
-	return moderation.Authorize(ctx, tx, key)
+	return moderation.Authorize(ctx, tx, key, e)
 }
 
 func (s *Server) offboardMember(

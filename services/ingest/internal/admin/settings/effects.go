@@ -98,23 +98,6 @@ func HasMembers(ctx context.Context, tx *txn.Tx) (bool, error) {
 	return hasMembers, nil
 }
 
-var errOldSession = fault.New(fault.Restricted, "sign in again to open the community").
-	WithCode(errcode.RecentSignInRequired)
-
-// checkOpening keeps a stolen session from ending a closed community's protections, such as
-// membership.AuthorizeKick. No other credential can change settings.
-func checkOpening(ctx context.Context, tx *txn.Tx, changed *api.Settings) error {
-	session := tx.Origin.Session()
-	if changed.Access == nil || !tx.CommunityState().Closed || session == "" {
-		return nil
-	}
-	recent, err := credential.IsRecentSignIn(ctx, tx, session)
-	if err == nil && !recent {
-		return errOldSession
-	}
-	return err
-}
-
 // checkClosing returns ErrNoMembers if changed would lock everyone out. A declaration is exempt,
 // because no community may stay more open than declared.
 func checkClosing(ctx context.Context, tx *txn.Tx, changed *api.Settings) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
@@ -88,11 +89,11 @@ func parseSetProfile(ve *policy.ValidatedEvent) (*SetProfile, policy.Verdict) {
 
 // setProfile requires a moderator, except that anyone may set the icon of a community that has none.
 func setProfile(ctx context.Context, tx *txn.Tx, p *SetProfile) (policy.Verdict, error) {
-	role, err := RoleOf(ctx, tx.Reader)
+	role, err := tx.ActorRole(ctx, stepup.None)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
-	if role == api.Member {
+	if !role.Moderates() {
 		var hasModerator bool
 		if err := sqlHasModerator(tx.Community).Scan(ctx, tx.Conn, &hasModerator); err != nil {
 			return policy.Verdict{}, fmt.Errorf("check for moderators: %w", err)
@@ -106,7 +107,7 @@ func setProfile(ctx context.Context, tx *txn.Tx, p *SetProfile) (policy.Verdict,
 		return policy.Verdict{}, err
 	}
 	// Only changes by moderators belong in the moderation log.
-	if role == api.Member || len(p.Change.Present()) == 0 {
+	if !role.Moderates() || len(p.Change.Present()) == 0 {
 		return policy.Verdict{}, nil
 	}
 	return policy.Verdict{}, modlog.Append(ctx, tx, modlog.Entry{Action: modlog.Describe})

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
@@ -51,7 +52,7 @@ func (s *Server) get(ctx context.Context, c httpapi.Caller, _ api.Empty) (v api.
 }
 
 func (s *Server) update(ctx context.Context, c httpapi.Caller, change api.Settings) (api.SettingsView, error) {
-	_, err := membership.AsModerator(ctx, s.DB, c.Community, c.PubKey, func(tx *txn.Tx) error {
+	_, err := membership.AsModerator(ctx, s.DB, c.Community, c.PubKey, stepup.None, func(tx *txn.Tx) error {
 		role, err := RoleOf(ctx, tx.Reader)
 		if err != nil || len(change.Present()) == 0 {
 			return err

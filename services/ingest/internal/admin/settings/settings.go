@@ -67,9 +67,6 @@ func Apply(ctx context.Context, tx *txn.Tx, role api.Caller, change api.Settings
 	if err := declared.Check(ctx, tx, columns...); err != nil {
 		return err
 	}
-	if err := checkOpening(ctx, tx, &change); err != nil {
-		return err
-	}
 	if err := checkClosing(ctx, tx, &change); err != nil {
 		return err
 	}

@@ -18,12 +18,14 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
@@ -419,5 +421,8 @@ func checkRevoker(ctx context.Context, r txn.Reader, agent nostr.PubKey) (nostr.
 	if theirs == access.RoleOwner && role != access.RoleOwner {
 		return owner, errOwnersAgent
 	}
-	return owner, err
+	if err != nil || owner == r.Actor {
+		return owner, err
+	}
+	return owner, stepup.Check(ctx, r.Conn, r.Community, origin.From(ctx), stepup.None)
 }

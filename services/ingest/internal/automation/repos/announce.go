@@ -101,8 +101,9 @@ func (s *Store) save(ctx context.Context, tx *txn.Tx, a gitrepo.Announcement) (p
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("read repository: %w", err)
 	default:
-		if v := current.authorize(a); !v.Accepted() {
-			return v, nil
+		authorize := func(actor actorAccess) policy.Verdict { return actor.authorize(a) }
+		if v, err := current.permit(ctx, tx, authorize); err != nil || !v.Accepted() {
+			return v, err
 		}
 	}
 	var row checkRow

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -75,6 +76,27 @@ func readAccess(ctx context.Context, tx *txn.Tx, name string) (a actorAccess, er
 // hasRole reports whether the actor has the role in the channel or is a community admin.
 func (a actorAccess) hasRole(role gitrepo.Role) bool { return a.communityAdmin || a.role.AtLeast(role) }
 
+// permit returns the verdict of authorize. If only the actor's role in the community makes that accept, the error
+// can be stepup.ErrRequired.
+func (a actorAccess) permit(
+	ctx context.Context, tx *txn.Tx, authorize func(actorAccess) policy.Verdict,
+) (policy.Verdict, error) {
+	asMember := a
+	asMember.communityAdmin = false
+	if v := authorize(a); !v.Accepted() || authorize(asMember).Accepted() {
+		return v, nil
+	}
+	return policy.Verdict{}, tx.CheckSignIn(ctx, stepup.None)
+}
+
+// authorizeDeletion checks the owner's request to delete the repository.
+func (a actorAccess) authorizeDeletion() policy.Verdict {
+	if !a.hasRole(gitrepo.Member) {
+		return formerMember
+	}
+	return policy.Verdict{}
+}
+
 // authorize checks an announcement that updates the repository.
 func (a actorAccess) authorize(next gitrepo.Announcement) policy.Verdict {
 	switch {
@@ -115,8 +137,8 @@ func orphan(ctx context.Context, tx *txn.Tx, targets []command.Address) (policy.
 		if err != nil {
 			return policy.Verdict{}, fmt.Errorf("read repository: %w", err)
 		}
-		if !a.hasRole(gitrepo.Member) {
-			return formerMember, nil
+		if v, err := a.permit(ctx, tx, actorAccess.authorizeDeletion); err != nil || !v.Accepted() {
+			return v, err
 		}
 		names = append(names, name)
 	}

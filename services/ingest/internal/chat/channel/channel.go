@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -142,6 +143,7 @@ type Channel struct {
 
 	actor      access.User
 	standsIn   bool
+	moderating bool // set only by permit
 	aclVersion uint64
 	deadline   *time.Time // when the channel is archived if it stays idle; nil for never
 }
@@ -219,10 +221,39 @@ func bumpACL(ctx context.Context, tx *txn.Tx, ch *Channel) error {
 	return nil
 }
 
-// ActingRole returns the role whose powers the actor has. A moderator of the community acts as an
-// owner of every channel that they can see, except conversations (ADR 69). So does a stand-in (ADR 201).
-func (ch *Channel) ActingRole() Role {
-	if ch.standsIn || ch.actor.Role.Moderates() && ch.Type != Direct && !ch.Hidden() {
+// permit returns the verdict of authorize. If that rejects a moderator of the community, permit asks again, with the
+// actor as an owner of the channel (ADR 69). That is an act of administration, so the error can be
+// stepup.ErrRequired. It excludes conversations and hidden channels.
+func (ch *Channel) permit(
+	ctx context.Context, tx *txn.Tx, e stepup.Exemption, authorize func(*Channel) policy.Verdict,
+) (policy.Verdict, error) {
+	if v := authorize(ch); v.Accepted() || !ch.actor.Role.Moderates() || ch.Type == Direct || ch.Hidden() {
+		return v, nil
+	}
+	asOwner := *ch
+	asOwner.moderating = true
+	if v := authorize(&asOwner); !v.Accepted() {
+		return v, nil
+	}
+	return policy.Verdict{}, tx.CheckSignIn(ctx, e)
+}
+
+// ActorManages reports whether tx.Actor manages the channel, or may act as its owner because they moderate the
+// community. In the second case, the error can be stepup.ErrRequired.
+func (ch *Channel) ActorManages(ctx context.Context, tx *txn.Tx, e stepup.Exemption) (bool, error) {
+	v, err := ch.permit(ctx, tx, e, func(ch *Channel) policy.Verdict {
+		if !ch.actingRole().Manages() {
+			return notAuthorized
+		}
+		return policy.Verdict{}
+	})
+	return err == nil && v.Accepted(), err
+}
+
+// actingRole returns the role whose powers the actor has. A stand-in acts as an owner (ADR 201). So does a
+// moderator of the community, but only within permit.
+func (ch *Channel) actingRole() Role {
+	if ch.standsIn || ch.moderating {
 		return RoleOwner
 	}
 	return ch.ActorRole
@@ -230,7 +261,7 @@ func (ch *Channel) ActingRole() Role {
 
 // CanManage reports whether the actor manages the channel or owns an agent that owns it. Owning
 // such an agent does not make a private channel visible.
-func (ch *Channel) CanManage() bool { return ch.ActingRole().Manages() || ch.OwnsOwner }
+func (ch *Channel) CanManage() bool { return ch.actingRole().Manages() || ch.OwnsOwner }
 
 // CheckWritable rejects commands in missing, hidden and archived channels. Missing and hidden
 // channels get the same verdict.

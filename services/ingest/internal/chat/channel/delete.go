@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -68,7 +69,7 @@ func (*Delete) Authorize(ch *Channel) policy.Verdict {
 	if v := ch.CheckVisible(); !v.Accepted() {
 		return v
 	}
-	if ch.ActingRole() != RoleOwner && !ch.OwnsOwner {
+	if ch.actingRole() != RoleOwner && !ch.OwnsOwner {
 		return policy.Invalid("only owner can delete group").WithCode(errcode.ChannelOwnerRequired)
 	}
 	return policy.Verdict{}
@@ -79,8 +80,8 @@ func deleteChannel(ctx context.Context, tx *txn.Tx, d *Delete) (policy.Verdict, 
 	if err != nil {
 		return policy.Verdict{}, err
 	}
-	if v := d.Authorize(ch); !v.Accepted() {
-		return v, nil
+	if v, err := ch.permit(ctx, tx, stepup.None, d.Authorize); err != nil || !v.Accepted() {
+		return v, err
 	}
 	d.openName = ch.Name
 	if ch.Private {

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -144,7 +145,7 @@ func (d *DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetE
 	if v := ch.CheckVisible(); !v.Accepted() {
 		return v
 	}
-	if d.reason != (removalReason{}) && !ch.ActingRole().Manages() {
+	if d.reason != (removalReason{}) && !ch.actingRole().Manages() {
 		// Clients present the reason as a statement by the moderators.
 		return policy.Invalid("only owners/admins may give a moderation reason")
 	}
@@ -157,7 +158,7 @@ func (d *DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetE
 		return notDeletable
 	case target.Author == actor:
 		return policy.Verdict{}
-	case rules.Readers == kind.Public && (target.Owned || ch.ActingRole().Manages()):
+	case rules.Readers == kind.Public && (target.Owned || ch.actingRole().Manages()):
 		return policy.Verdict{}
 	}
 	return notDeletable
@@ -179,8 +180,9 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 	if ev != nil && !kind.IsAccessNotice(ev) {
 		target = &TargetEvent{Author: ev.PubKey, Kind: ev.Kind, Owned: owned}
 	}
-	if v := d.Authorize(ch, actor, target); !v.Accepted() {
-		return v, nil
+	authorize := func(ch *Channel) policy.Verdict { return d.Authorize(ch, actor, target) }
+	if v, err := ch.permit(ctx, tx, RemovalExemption(ev), authorize); err != nil || !v.Accepted() {
+		return v, err
 	}
 	if kind.Of(ev.Kind).Readers == kind.Public && ev.Kind != nostr.KindWorkflow {
 		EmitNotice(tx, ch, curationNotice{
@@ -197,6 +199,15 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 	return policy.Verdict{}, tx.Run(ctx, "ban event", sqlBanChannelEvent(banChannelEventArgs{
 		Community: tx.Community, ID: ev.ID, Reason: "deleted in channel " + ch.H, Actor: actor,
 	}))
+}
+
+// RemovalExemption returns the exemption for a moderator who moves ev to the trash. ev may be nil. A command is not
+// a message, and removing one can stop a workflow or hide a repository.
+func RemovalExemption(ev *nostr.Event) stepup.Exemption {
+	if ev == nil || kind.IsCommand(ev) {
+		return stepup.None
+	}
+	return stepup.Trash
 }
 
 // AnnounceRemoval tells the readers of channel h that a community moderator deleted ev, without

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -316,7 +317,7 @@ func (e *Edit) Authorize(ch *Channel) policy.Verdict {
 	switch {
 	case ch.Archived && !isFalse(e.Archived) && !e.onlyRestricts():
 		return policy.ChannelArchived
-	case ch.ActingRole() == "" && !ch.OwnsOwner:
+	case ch.actingRole() == "" && !ch.OwnsOwner:
 		return policy.Invalid("not a member").WithCode(errcode.ChannelMembershipRequired)
 	case e.needsManager() && !ch.CanManage():
 		return notAuthorized
@@ -371,8 +372,8 @@ func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, e
 	if err != nil {
 		return policy.Verdict{}, err
 	}
-	if v := edit.Authorize(ch); !v.Accepted() {
-		return v, nil
+	if v, err := ch.permit(ctx, tx, stepup.None, edit.Authorize); err != nil || !v.Accepted() {
+		return v, err
 	}
 	if edit.Name != nil {
 		if v, err := CheckName(ctx, tx, *edit.Name); err != nil || !v.Accepted() {

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -36,7 +37,7 @@ func (s *Store) HandleInvites(m *httpapi.Mux) {
 func (s *Store) listInvites(
 	ctx context.Context, c httpapi.Caller, in api.ChannelInviteQuery,
 ) (list api.ChannelInviteList, err error) {
-	err = s.asManager(ctx, c, in.Channel, func(tx *txn.Tx, ch *Channel) (err error) {
+	err = s.asManager(ctx, c, in.Channel, stepup.Read, func(tx *txn.Tx, ch *Channel) (err error) {
 		list.Invites, err = sqlListInvites(tx.Community, ch.ID).All(ctx, tx.Conn)
 		return err
 	})
@@ -44,7 +45,7 @@ func (s *Store) listInvites(
 }
 
 func (s *Store) revokeInvite(ctx context.Context, c httpapi.Caller, in api.ChannelInviteRef) (api.Empty, error) {
-	err := s.asManager(ctx, c, in.Channel, func(tx *txn.Tx, ch *Channel) error {
+	err := s.asManager(ctx, c, in.Channel, stepup.Revocation, func(tx *txn.Tx, ch *Channel) error {
 		tag, err := sqlRevokeInvite(tx.Community, ch.ID, []byte(in.ID)).Exec(ctx, tx.Conn)
 		if err != nil {
 			return fmt.Errorf("revoke channel invite: %w", err)
@@ -59,7 +60,9 @@ func (s *Store) revokeInvite(ctx context.Context, c httpapi.Caller, in api.Chann
 }
 
 // asManager calls fn under the community lock if the caller manages channel h.
-func (s *Store) asManager(ctx context.Context, c httpapi.Caller, h string, fn func(*txn.Tx, *Channel) error) error {
+func (s *Store) asManager(
+	ctx context.Context, c httpapi.Caller, h string, e stepup.Exemption, fn func(*txn.Tx, *Channel) error,
+) error {
 	notFound := fault.New(fault.NotFound, "channel not found")
 	if !nostr.ValidChannelID(h) {
 		return notFound
@@ -71,7 +74,11 @@ func (s *Store) asManager(ctx context.Context, c httpapi.Caller, h string, fn fu
 			return err
 		case ch.Hidden():
 			return notFound
-		case !ch.ActingRole().Manages():
+		}
+		switch manages, err := ch.ActorManages(ctx, tx, e); {
+		case err != nil:
+			return err
+		case !manages:
 			return fault.New(fault.Restricted, "only the channel's owners and admins can manage its invites").
 				WithCode(errcode.ChannelAdminRequired)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -152,7 +153,7 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 	if v := ch.CheckVisible(); !v.Accepted() {
 		return v
 	}
-	actor := ch.ActingRole()
+	actor := ch.actingRole()
 	switch {
 	case ch.Archived && !p.demotes(ch):
 		return policy.ChannelArchived
@@ -192,7 +193,7 @@ func (p *PutUser) changes(ch *Channel) bool {
 
 // authorizeRole allows only owners to grant or revoke ownership, and limits the role of an agent.
 func (p *PutUser) authorizeRole(ch *Channel) policy.Verdict {
-	if (p.Role == RoleOwner || ch.TargetRole == RoleOwner) && ch.ActingRole() != RoleOwner {
+	if (p.Role == RoleOwner || ch.TargetRole == RoleOwner) && ch.actingRole() != RoleOwner {
 		return policy.Invalid("only owners may grant or revoke ownership")
 	}
 	if ch.capRole(p.Role) != p.Role {
@@ -264,8 +265,8 @@ func authorizePuts(
 				return nil, v, err
 			}
 		}
-		switch v = p.Authorize(ch); {
-		case !v.Accepted():
+		switch v, err = ch.permit(ctx, tx, stepup.None, p.Authorize); {
+		case err != nil, !v.Accepted():
 		case barred:
 			v = noAccess
 		case !p.changes(ch):

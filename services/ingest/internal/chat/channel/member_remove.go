@@ -6,6 +6,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -40,7 +41,7 @@ func (*RemoveUser) Authorize(ch *Channel, self bool) policy.Verdict {
 	}
 	owns := ch.OwnsTarget && ch.ActorRole != ""
 	switch {
-	case !ch.ActingRole().Manages() && !owns:
+	case !ch.actingRole().Manages() && !owns:
 		return notAuthorized
 	case ch.TargetRole == "":
 		return policy.Invalid("target is not an active member").WithCode(errcode.TargetNotInChannel)
@@ -48,7 +49,7 @@ func (*RemoveUser) Authorize(ch *Channel, self bool) policy.Verdict {
 		return fixedMembership
 	case ch.targetIsLastOwner():
 		return policy.Invalid("cannot remove the last owner").WithCode(errcode.LastOwner)
-	case ch.TargetRole == RoleOwner && ch.ActingRole() != RoleOwner && !owns:
+	case ch.TargetRole == RoleOwner && ch.actingRole() != RoleOwner && !owns:
 		return policy.Invalid("only owners may grant or revoke ownership")
 	}
 	return policy.Verdict{}
@@ -60,8 +61,9 @@ func removeUser(ctx context.Context, tx *txn.Tx, r *RemoveUser) (policy.Verdict,
 	if err != nil {
 		return policy.Verdict{}, err
 	}
-	if v := r.Authorize(ch, r.Target == actor); !v.Accepted() {
-		return v, nil
+	authorize := func(ch *Channel) policy.Verdict { return r.Authorize(ch, r.Target == actor) }
+	if v, err := ch.permit(ctx, tx, stepup.None, authorize); err != nil || !v.Accepted() {
+		return v, err
 	}
 	return removalResponse(ch), removeMember(ctx, tx, ch, r.Target)
 }

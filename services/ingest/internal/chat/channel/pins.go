@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -94,8 +95,8 @@ func updatePins(ctx context.Context, tx *txn.Tx, p Pins) (policy.Verdict, error)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
-	if v := p.Authorize(ch); !v.Accepted() {
-		return v, nil
+	if v, err := ch.permit(ctx, tx, stepup.Pin, p.Authorize); err != nil || !v.Accepted() {
+		return v, err
 	}
 	if ch.Archived {
 		current, err := PinTags(ctx, tx.Reader, ch)

@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -32,12 +33,13 @@ type quotaUsageArgs struct {
 }
 
 type quotaUsageRow struct {
-	ByMember int
-	Total    int
+	ByMember  int
+	Total     int
+	Moderates bool
 }
 
 // sqlQuotaUsage counts the channels of types @types in the whole community, and those created by user
-// @actor together with its owner and agents (up to @member_limit). The latter is 0 for a moderator.
+// @actor together with its owner and agents (up to @member_limit).
 var sqlQuotaUsage = stmt.Query[quotaUsageArgs, quotaUsageRow](`
 WITH member AS MATERIALIZED (
     SELECT coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = @community AND a.pubkey = @actor),
@@ -48,14 +50,15 @@ WITH member AS MATERIALIZED (
     SELECT a.pubkey FROM ingest.agents a WHERE a.owner = (SELECT key FROM member) AND a.community_id = @community
 )
 SELECT
-    CASE WHEN `+access.Moderator("@community", "@actor")+` THEN 0 ELSE (SELECT count(*) FROM (
+    (SELECT count(*) FROM (
         SELECT FROM creator CROSS JOIN unnest(@types::text[]) AS t (type)
         CROSS JOIN LATERAL (
             SELECT FROM ingest.channels ch
             WHERE ch.type = t.type AND ch.community_id = @community AND ch.created_by = creator.key
                 AND ch.deleted_at IS NULL LIMIT @member_limit
-        ) AS ch LIMIT @member_limit) AS created) END AS by_member,
-    CASE WHEN 'dm' = ANY (@types::text[]) THEN `+CountedConversations+` ELSE `+CountedChannels+` END AS total
+        ) AS ch LIMIT @member_limit) AS created) AS by_member,
+    CASE WHEN 'dm' = ANY (@types::text[]) THEN `+CountedConversations+` ELSE `+CountedChannels+` END AS total,
+    (`+access.Moderator("@community", "@actor")+`) IS TRUE AS moderates
 FROM ingest.communities_by_id(@community) AS c`,
 	stmt.Uses("agents_owner", "channels_creator", "channels_named", "channels_participants"))
 
@@ -82,8 +85,10 @@ func (q Quota) Check(ctx context.Context, tx *txn.Tx, noun string, types ...stri
 		return policy.Verdict{}, fmt.Errorf("count %s: %w", noun, err)
 	case q.Community > 0 && row.Total >= q.Community:
 		return policy.Restricted(fmt.Sprintf("the community has reached its limit of %d %s", q.Community, noun)), nil
-	case q.Member > 0 && row.ByMember >= q.Member:
-		return policy.Restricted(fmt.Sprintf("you and your agents have reached the limit of %d %s", q.Member, noun)), nil
+	case q.Member == 0, row.ByMember < q.Member:
+		return policy.Verdict{}, nil
+	case row.Moderates:
+		return policy.Verdict{}, tx.CheckSignIn(ctx, stepup.None)
 	}
-	return policy.Verdict{}, nil
+	return policy.Restricted(fmt.Sprintf("you and your agents have reached the limit of %d %s", q.Member, noun)), nil
 }

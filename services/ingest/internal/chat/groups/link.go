@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -122,8 +124,11 @@ func (s *Store) manage(
 			return errMayNotLink
 		case ch.Hidden():
 			return errNoChannel
-		case ch.Type == channel.Direct, !ch.ActingRole().Manages():
+		case ch.Type == channel.Direct:
 			return errNotManager
+		}
+		if manages, err := ch.ActorManages(ctx, tx, stepup.None); err != nil || !manages {
+			return cmp.Or[error](err, errNotManager)
 		}
 		if _, err := sourceOf(ctx, tx.Reader, handle); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -198,7 +199,7 @@ func (s *Store) Delete(ctx context.Context, c httpapi.Caller, in api.GroupRef) (
 // moderate runs fn under the community lock if the caller is a moderator, and then updates the
 // channels.
 func (s *Store) moderate(ctx context.Context, c httpapi.Caller, fn func(*txn.Tx) error) error {
-	if _, err := membership.AsModerator(ctx, s.DB, c.Community, c.PubKey, fn); err != nil {
+	if _, err := membership.AsModerator(ctx, s.DB, c.Community, c.PubKey, stepup.None, fn); err != nil {
 		return err
 	}
 	return s.Settle(ctx, c.Community)

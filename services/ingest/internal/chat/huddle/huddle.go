@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
@@ -224,8 +225,10 @@ func end(ctx context.Context, tx *txn.Tx, h string) (policy.Verdict, error) {
 	if err != nil {
 		return policy.Verdict{}, err
 	}
-	if r.starter != tx.Actor && !parent.ActingRole().Manages() {
-		return policy.Invalid("only the user who started a huddle or an owner/admin of the channel may end it"), nil
+	if r.starter != tx.Actor {
+		if manages, err := parent.ActorManages(ctx, tx, stepup.None); err != nil || !manages {
+			return policy.Invalid("only the user who started a huddle or an owner/admin of the channel may end it"), err
+		}
 	}
 	r.ended = true
 	r.changed = true

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
@@ -112,7 +113,7 @@ func (a *AddMember) authorize(actor policy.Role) policy.Verdict {
 }
 
 func addMember(ctx context.Context, tx *txn.Tx, a *AddMember) (policy.Verdict, error) {
-	actor, err := tx.ActiveRole(ctx, tx.Actor)
+	actor, err := tx.ActorRole(ctx, stepup.None)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
@@ -180,9 +181,6 @@ func removeMember(ctx context.Context, tx *txn.Tx, r *RemoveMember) (policy.Verd
 	}
 	if v := r.authorize(tx.Actor, actor, target); !v.Accepted() {
 		return v, nil
-	}
-	if v, err := AuthorizeKick(ctx, tx, r.Target); err != nil || !v.Accepted() {
-		return v, err
 	}
 	admittedBy, err := Kick(ctx, tx, r.Target)
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/delegation"
@@ -146,7 +147,7 @@ func (s *Store) MintInvite(
 	channels ...string,
 ) (Invite, error) {
 	invite := Invite{Code: newInviteCode()}
-	_, err := AsModerator(ctx, s.db, community, actor, func(tx *txn.Tx) error {
+	_, err := AsModerator(ctx, s.db, community, actor, stepup.None, func(tx *txn.Tx) error {
 		var open int
 		if err := sqlCountInvites(community).Scan(ctx, tx.Conn, &open); err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -60,7 +61,7 @@ func (s *Store) RevokeInvite(ctx context.Context, c httpapi.Caller, in api.Invit
 	if err != nil || len(id) != inviteIDBytes {
 		return out, fault.New(fault.Invalid, fmt.Sprintf("an invite ID has %d hex digits", 2*inviteIDBytes))
 	}
-	_, err = AsModerator(ctx, s.db, c.Community, c.PubKey, func(tx *txn.Tx) error {
+	_, err = AsModerator(ctx, s.db, c.Community, c.PubKey, stepup.Revocation, func(tx *txn.Tx) error {
 		tag, err := sqlRevokeInvite(tx.Community, id).Exec(ctx, tx.Conn)
 		if err != nil {
 			return fmt.Errorf("revoke invite: %w", err)

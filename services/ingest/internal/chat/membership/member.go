@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/delegation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
@@ -77,9 +78,10 @@ var (
 
 // AsModerator runs fn under the community lock and returns the resulting ACL version. It
 // returns ErrNotModerator unless actor is an owner or admin. It also checks this before locking, so
-// unauthorized callers cannot stall the community.
+// unauthorized callers cannot stall the community. It refuses an old session unless e exempts the change.
 func AsModerator(
-	ctx context.Context, db *events.Store, community tenant.ID, actor nostr.PubKey, fn func(*txn.Tx) error,
+	ctx context.Context, db *events.Store, community tenant.ID, actor nostr.PubKey, e stepup.Exemption,
+	fn func(*txn.Tx) error,
 ) (uint64, error) {
 	err := db.Precheck(ctx, community, actor, func(r txn.Reader) error { return requireModerator(ctx, r) })
 	if err != nil {
@@ -87,6 +89,9 @@ func AsModerator(
 	}
 	return db.ModifyActive(ctx, community, actor, func(tx *txn.Tx) error {
 		if err := requireModerator(ctx, tx.Reader); err != nil {
+			return err
+		}
+		if err := tx.CheckSignIn(ctx, e); err != nil {
 			return err
 		}
 		return fn(tx)
@@ -104,9 +109,9 @@ func requireModerator(ctx context.Context, r txn.Reader) error {
 	return nil
 }
 
-// Roles returns the active role of tx.Actor, and the stored role of the user with the given key.
+// Roles returns tx.ActorRole, and the stored role of the user with the given key.
 func Roles(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (actor, target policy.Role, err error) {
-	if actor, err = tx.ActiveRole(ctx, tx.Actor); err != nil {
+	if actor, err = tx.ActorRole(ctx, stepup.None); err != nil {
 		return "", "", err
 	}
 	target, err = tx.StoredRole(ctx, key)
@@ -256,34 +261,6 @@ func RevokeDelegations(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error
 		return err
 	}
 	return delegation.Revoke(ctx, tx, append(agents, user)...)
-}
-
-type kickRow struct{ TargetIsAgent, ActorIsEscrowed bool }
-
-var sqlKickParties = stmt.Query3[tenant.ID, nostr.PubKey, nostr.PubKey, kickRow](`
-SELECT EXISTS (SELECT FROM ingest.agents WHERE community_id = $1 AND pubkey = $3) AS target_is_agent,
-    EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND pubkey = $2 AND escrowed_key IS NOT NULL)
-        AS actor_is_escrowed`)
-
-var mustOffboard = policy.Restricted("a session or token cannot remove a person from a closed community, " +
-	"because that cannot be undone; offboard them instead")
-
-// AuthorizeKick keeps a stolen credential from emptying a closed community's private channels. The caller has
-// checked the roles of tx.Actor and target.
-func AuthorizeKick(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.Verdict, error) {
-	if tx.Origin == "" || !tx.CommunityState().Closed {
-		return policy.Verdict{}, nil
-	}
-	row, err := sqlKickParties(tx.Community, tx.Actor, target).One(ctx, tx.Conn)
-	if err != nil {
-		return policy.Verdict{}, fmt.Errorf("check removal: %w", err)
-	}
-	// People who hold their keys also send the events that they sign through a session.
-	ownSignature := tx.Event != nil && tx.Origin.Session() != "" && !row.ActorIsEscrowed
-	if ownSignature || row.TargetIsAgent {
-		return policy.Verdict{}, nil
-	}
-	return mustOffboard, nil
 }
 
 // Kick calls Remove and, in a closed community, revokes the user's connections. If the user is an

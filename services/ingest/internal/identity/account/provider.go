@@ -13,10 +13,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/declared"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -187,7 +189,7 @@ func (s *Store) ClientSecret(p Provider) (string, error) {
 }
 
 // Authorize returns ErrNotOwner or ErrNotModerator unless actor has access and at least the given
-// role, which is that of an owner or an admin. It takes no lock.
+// role, which is that of an owner or an admin. An owner's act also needs stepup.Check. It takes no lock.
 func (s *Store) Authorize(ctx context.Context, community tenant.ID, actor nostr.PubKey, least access.Role) error {
 	return s.db.Precheck(ctx, community, actor, func(r txn.Reader) error { return authorize(ctx, r, least) })
 }
@@ -201,6 +203,8 @@ func authorize(ctx context.Context, r txn.Reader, least access.Role) error {
 		return ErrNotOwner
 	case !role.Moderates():
 		return ErrNotModerator
+	case least == access.RoleOwner: // admins can only read
+		return stepup.Check(ctx, r.Conn, r.Community, origin.From(ctx), stepup.None)
 	}
 	return nil
 }

@@ -143,9 +143,6 @@ SELECT ` + columns + `, (@connecting OR t.kind <> 'session') AND ` + isUntouched
 FROM ingest.credentials t
 WHERE t.community_id = @community AND t.id = @id AND ` + ValidUntil + ` > now() AND ` + IsUsable)
 
-var sqlHoldsOwnKey = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
-SELECT coalesce((SELECT escrowed_key IS NULL FROM ingest.people WHERE community_id = $1 AND pubkey = $2), true)`)
-
 var sqlPrune = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.credentials WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.credentials t
@@ -294,7 +291,7 @@ func (s *Server) VerifyToken(
 			person = t.Person[:]
 			partner, err = sqlPartner(r.Community, t.ID).One(ctx, r.Conn)
 		} else if err == nil && t.IsScoped() && t.HasScope(api.ScopeMessagesWrite) {
-			chatOnly, err = sqlHoldsOwnKey(r.Community, t.Issuer).One(ctx, r.Conn)
+			chatOnly, err = txn.HoldsOwnKey(r.Community, t.Issuer).One(ctx, r.Conn)
 		}
 		return err
 	})

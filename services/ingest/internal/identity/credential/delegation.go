@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -162,6 +163,9 @@ func (s *Server) keepDelegation(ctx context.Context, c httpapi.Caller, in api.De
 		if err != nil {
 			return fmt.Errorf("keep delegation: %w", err)
 		}
+		if err := checkKept(ctx, tx, in); err != nil {
+			return err
+		}
 		tx.Audit(audit.DelegationKept, audit.Object{Type: in.Type, ID: in.ID}.In(channel))
 		if agent, err := nostr.ParsePubKey(in.ID); err == nil {
 			return keepAgent(ctx, tx, c.Session, agent)
@@ -172,6 +176,22 @@ func (s *Server) keepDelegation(ctx context.Context, c httpapi.Caller, in api.De
 		s.Kept.Add(ctx, 1, metric.WithAttributes(attribute.String("type", in.Type)))
 	}
 	return api.Empty{}, err
+}
+
+// checkKept keeps an old session from reviving what it could not make. No other delegation draws on a role in the
+// community: a channel's invites, webhooks and workflows need a role in that channel.
+func checkKept(ctx context.Context, tx *txn.Tx, kept api.DelegationRef) error {
+	if kept.Type == "invite" {
+		return tx.CheckSignIn(ctx, stepup.None)
+	}
+	t, err := Usable(ctx, tx.Reader, kept.ID)
+	switch {
+	case errors.Is(err, ErrEnded): // it is not a credential
+		return nil
+	case err != nil:
+		return err
+	}
+	return checkScopes(ctx, tx, t)
 }
 
 var sqlResetAgent = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`

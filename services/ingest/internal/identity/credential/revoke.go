@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -121,7 +122,7 @@ func revokeAs(ctx context.Context, tx *txn.Tx, issuer nostr.PubKey, s Selection)
 	if err := Revoke(ctx, tx, issuer, s); err != nil || len(tx.Effects.RevokedAgents) == 0 {
 		return err
 	}
-	own, err := tx.ActiveRole(ctx, tx.Actor)
+	own, err := tx.ActorRole(ctx, stepup.Revocation)
 	if err != nil {
 		return err
 	}

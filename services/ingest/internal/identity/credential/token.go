@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -72,9 +74,21 @@ func MaxTokenTTL(ctx context.Context, r txn.Reader) (time.Duration, error) {
 	return time.Duration(ages.TokenDays) * day, err
 }
 
+// checkScopes keeps an old session from making or keeping a token that only an owner or admin can use. It ignores
+// the actor's role, because the token would gain its powers with a later promotion.
+func checkScopes(ctx context.Context, tx *txn.Tx, t api.Token) error {
+	if !slices.Contains(t.Scopes, api.ScopeSCIM) && !slices.Contains(t.Scopes, api.ScopeAuditRead) {
+		return nil
+	}
+	return tx.CheckSignIn(ctx, stepup.None)
+}
+
 // Issue stores an API token or an assistant's grant for tx.Actor, and returns it with its secret. It requires the
 // community lock. It fails in the same way for a channel that is missing and one that is hidden from the actor.
 func Issue(ctx context.Context, tx *txn.Tx, t api.Token, ttl time.Duration) (api.Token, error) {
+	if err := checkScopes(ctx, tx, t); err != nil {
+		return t, err
+	}
 	t.Issuer = tx.Actor
 	t.Scopes = distinct(t.Scopes)
 	t.Channels = distinct(t.Channels)

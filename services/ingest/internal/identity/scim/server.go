@@ -26,6 +26,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
@@ -161,6 +162,9 @@ func (s *Server) write(r *http.Request, fn func(context.Context, *txn.Tx) error)
 	caller := httpapi.CallerFrom(ctx)
 	_, err := s.DB.ModifyActive(ctx, caller.Community, caller.PubKey, func(tx *txn.Tx) error {
 		if err := requireOwner(ctx, tx.Reader); err != nil {
+			return err
+		}
+		if err := tx.CheckSignIn(ctx, stepup.None); err != nil {
 			return err
 		}
 		return fn(ctx, tx)

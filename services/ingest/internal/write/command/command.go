@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -134,7 +135,15 @@ func (r *Registry) Parse(ve *policy.ValidatedEvent) (*policy.Command, policy.Ver
 
 // Execute executes a parsed command and audits it if it is accepted.
 func (r *Registry) Execute(ctx context.Context, tx *txn.Tx, ve *policy.ValidatedEvent) (policy.Verdict, error) {
-	return r.handlers[ve.Event.Kind].execute(ctx, tx, ve.Command.Payload)
+	return rejectOldSession(r.handlers[ve.Event.Kind].execute(ctx, tx, ve.Command.Payload))
+}
+
+// rejectOldSession turns the refusal of Tx.CheckSignIn into a verdict. As an error, it would fail the whole batch.
+func rejectOldSession(v policy.Verdict, err error) (policy.Verdict, error) {
+	if errors.Is(err, stepup.ErrRequired) {
+		return policy.Restricted(stepup.ErrRequired.Message).WithCode(stepup.ErrRequired.Code), nil
+	}
+	return v, err
 }
 
 // Replay returns the response to a command that was already executed.
@@ -230,5 +239,5 @@ func (r *Registry) Delete(ctx context.Context, tx *txn.Tx, targets []Address) (p
 	if len(targets) == 0 || r.onDelete == nil {
 		return policy.Verdict{}, nil
 	}
-	return r.onDelete(ctx, tx, targets)
+	return rejectOldSession(r.onDelete(ctx, tx, targets))
 }

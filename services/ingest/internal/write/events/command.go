@@ -37,6 +37,7 @@ func (t *transaction) execute(ctx context.Context, conn *pgx.Conn) error {
 		tx.Community = e.Community
 		tx.Actor = e.Actor()
 		tx.Origin = e.Origin
+		tx.SelfSigned = e.SelfSigned
 		tx.Event = e.Event
 		tx.Channel = e.Channel
 		if err := t.executeEntry(ctx, tx, e); err != nil {
@@ -98,6 +99,7 @@ func (t *transaction) executeDeletions(ctx context.Context, conn *pgx.Conn) (err
 		tx.Community = e.Community
 		tx.Actor = e.Actor()
 		tx.Origin = e.Origin
+		tx.SelfSigned = e.SelfSigned
 		if e.verdict, err = t.cfg.Commands.Delete(ctx, tx, targets); err != nil {
 			return fmt.Errorf("execute deletion: %w", err)
 		}

@@ -33,6 +33,8 @@ type Submission struct {
 	OnBehalfOf nostr.PubKey
 	// Origin says who caused the event. It is empty if the sender has no credential.
 	Origin origin.Origin
+	// SelfSigned is set if the client sent the event with its signature, so that escrow did not sign it.
+	SelfSigned bool
 	// Import is set if the operator is importing the event.
 	Import *Import
 	// Batched is set if the event may wait briefly for those that other gateways have sent at the same time.

@@ -58,7 +58,8 @@ func (r Reader) StoredRole(ctx context.Context, pubkey nostr.PubKey) (policy.Rol
 	return role, nil
 }
 
-// ActiveRole is like StoredRole, but returns "" for a user who is barred.
+// ActiveRole is like StoredRole, but returns "" for a user who is barred. To let an owner or admin change
+// something, use Tx.ActorRole.
 func (r Reader) ActiveRole(ctx context.Context, pubkey nostr.PubKey) (policy.Role, error) {
 	role, err := sqlActiveRole(r.Community, pubkey).One(ctx, r.Conn)
 	if err != nil {
@@ -96,6 +97,8 @@ type Tx struct {
 	Channel string
 	// Origin says who caused the command or request. It is empty if no credential did.
 	Origin origin.Origin
+	// SelfSigned is as in policy.Submission, for a command or a deletion.
+	SelfSigned bool
 	// Key is the relay's signing key, or nil if none is configured.
 	Key *nostr.SecretKey
 	// Now is the transaction's start time in Unix seconds, by the database clock.
