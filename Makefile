@@ -164,7 +164,7 @@ suite/interop: go web-if-possible servers bin/cluster
 	@tools/interop/run.sh cluster
 	@tools/interop/run.sh all-in-one
 
-suite/web: go web servers bin/cluster
+suite/web: go web servers bin/cluster $(if $(SPECS),$(filter dex,$(SPECS)),dex)
 	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium $(NPM) test -- $(SPECS)
 
 suite/browsers: go web servers bin/cluster

@@ -1,7 +1,8 @@
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { readFileSync, realpathSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
+import { dirname } from "node:path";
 import { getPublicKey } from "nostr-tools/pure";
 import { repositoryRoot, startServer } from "../demo/server";
 
@@ -28,6 +29,12 @@ export function replica(service: string, index = 0) {
 export function run(program: string, ...args: string[]): string {
   const env = { ...process.env, APIARY_AUTH_KEY_FILE: cluster().operator_key };
   return execFileSync(program, args, { cwd: repositoryRoot, env, encoding: "utf8" }).trim();
+}
+
+/** Runs a statement in the cluster's database, and returns what psql prints. */
+export function psql(sql: string): string {
+  const binaries = dirname(realpathSync(`${run("tools/setup/postgres.sh", "--check")}/postgres`));
+  return run(`${binaries}/psql`, "-Xc", sql, cluster().database_url);
 }
 
 export async function freePort(): Promise<number> {

@@ -1,15 +1,8 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { existsSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
-import { createInterface } from "node:readline";
-import { expect, type Page } from "@playwright/test";
-import Provider from "oidc-provider";
-import { repositoryRoot } from "../demo/server";
+import { existsSync } from "node:fs";
+import { expect } from "@playwright/test";
 import { Kind } from "../src/relay/events";
 import { check } from "./check";
-import { replica, run } from "./cluster";
+import { approveAs, commandLine, declareCommunity, signInAs, startProvider } from "./company";
 import {
   act,
   button,
@@ -26,79 +19,6 @@ import {
   test,
 } from "./fixtures";
 
-const picture = Buffer.from(
-  "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==",
-  "base64",
-);
-
-/** Starts an independent OpenID Connect provider, at which any name and password sign in. */
-async function startProvider(origin: string) {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const issuer = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const provider = new Provider(issuer, {
-    clients: [
-      {
-        client_id: "apiary",
-        client_secret: "client secret",
-        redirect_uris: [`${origin}/api/sign-in/callback`],
-        grant_types: ["authorization_code", "refresh_token"],
-      },
-    ],
-    claims: { profile: ["name", "picture"], email: ["email", "email_verified"] },
-    pkce: { required: () => true },
-    findAccount: (_, sub) => ({
-      accountId: sub,
-      claims: () => ({
-        sub,
-        name: `${sub} Lovelace`,
-        picture: `${issuer}/picture`,
-        email: `${sub}@example.com`,
-        email_verified: true,
-      }),
-    }),
-  });
-  const serve = provider.callback();
-  server.on("request", (request, response) =>
-    request.url === "/picture" ? response.end(picture) : serve(request, response),
-  );
-  return { issuer, stop: () => server.close().closeAllConnections() };
-}
-
-async function signInAs(page: Page, name: string) {
-  await page.route(/fonts\.googleapis/, (route) => route.abort()); // the provider's page imports a font
-  await button(page, "Sign in with your company account").click();
-  await approveAs(page, name);
-}
-
-async function approveAs(page: Page, name: string) {
-  await page.locator("[name=login]").fill(name);
-  await page.locator("[name=password]").fill("any");
-  await button(page, "Sign-in").click();
-  await button(page, "Continue").click();
-}
-
-/** Returns the CLI of a machine that has no browser. */
-function commandLine(origin: string, keyFile: string) {
-  const flags = ["--relay", origin, "--connect", `127.0.0.1:${new URL(origin).port}`, "--key", keyFile];
-  return {
-    run: (...args: string[]) => run("bin/apiary", ...args, ...flags),
-    async login(page: Page) {
-      const args = ["login", "--no-browser", "--name", "terminal", ...flags];
-      const child = spawn("bin/apiary", args, { cwd: repositoryRoot });
-      const exited = once(child, "exit");
-      const lines = createInterface(child.stderr)[Symbol.asyncIterator]();
-      const lastWord = async () => (await lines.next()).value.split(" ").at(-1);
-      await page.goto(await lastWord());
-      await field(page, "Code").fill(await lastWord());
-      await button(page, "Continue").click();
-      await check(page, "approve-device", "It calls itself");
-      await button(page, "Approve").click();
-      expect(await exited).toEqual([0, null]);
-    },
-  };
-}
-
 test("without a provider, the command line signs in as the browser's user", async ({
   owner,
   newPage,
@@ -111,22 +31,8 @@ test("without a provider, the command line signs in as the browser's user", asyn
 test("a declared owner signs in, and sees what is declared", async ({ newPage }, info) => {
   const origin = originOf(`declared-${Date.now()}`);
   const provider = await startProvider(origin);
-  const signIn = {
-    issuer: provider.issuer,
-    clientId: "apiary",
-    clientSecretFile: "secret",
-    ownerEmails: ["ada@example.com"],
-    domains: ["example.com"],
-    required: true,
-  };
-  const file = info.outputPath("communities.yaml");
-  writeFileSync(info.outputPath("secret"), "client secret\n");
-  writeFileSync(
-    file,
-    JSON.stringify({ communities: [{ host: new URL(origin).hostname, name: "Acme", signIn }] }),
-  );
   const source = "the values of the Helm release apiary/apiary";
-  run("bin/apiary", "community", "apply", file, "--source", source, "--ingest", replica("ingest").address);
+  declareCommunity(origin, provider.issuer, "--source", source);
 
   const page = await newPage();
   await page.goto(origin);

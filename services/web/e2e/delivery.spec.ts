@@ -1,9 +1,7 @@
-import { realpathSync } from "node:fs";
-import { dirname } from "node:path";
 import { expect, type Page, type Route } from "@playwright/test";
 import { Client } from "../demo/client";
 import { Kind, now, threadSummaryKind } from "../src/relay/events";
-import { cluster, replica, run } from "./cluster";
+import { psql, replica } from "./cluster";
 import { button, composer, message, openAs, say, test } from "./fixtures";
 
 const general = { h: "general" };
@@ -158,8 +156,7 @@ function insertHistory(messageId: string, count: number) {
         (SELECT ingest.unpack(body)::jsonb FROM original) ||
         jsonb_build_object('id', encode(copy.id, 'hex'), 'created_at', copy.at, 'content', n::text)
       )::text, 'UTF8') AS body) sent`;
-  const binaries = dirname(realpathSync(`${run("tools/setup/postgres.sh", "--check")}/postgres`));
-  expect(run(`${binaries}/psql`, "-Xc", sql, cluster().database_url)).toBe(`INSERT 0 ${count}`);
+  expect(psql(sql)).toBe(`INSERT 0 ${count}`);
 }
 
 test("a channel with 50,000 messages needs little JavaScript and a bounded DOM", async ({

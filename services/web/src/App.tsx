@@ -1,5 +1,6 @@
 import { useRoute } from "wouter";
 import { FinishingSignIn } from "./account/CompanySignIn";
+import type { SigningIn } from "./account/company";
 import { IfInviteWorks, Join } from "./account/Join";
 import { SignIn } from "./account/SignIn";
 import { PairingPage } from "./pairing";
@@ -14,10 +15,10 @@ const ApproveDevice = lazy(() => import("./account/ApproveDevice"));
 const Recovery = lazy(() => import("./account/Recovery"));
 const Operator = lazy(() => import("./operator/Operator"), { preload: false });
 
-/** signingIn is set if the user has just returned from their company's provider. */
-export function App({ signingIn }: { signingIn?: Promise<void> }) {
+/** signingIn is set if the user is on the way to or from their company's provider. */
+export function App({ signingIn }: { signingIn?: SigningIn }) {
   const result = useCommunity();
-  if (signingIn) return <FinishingSignIn result={signingIn} />;
+  if (signingIn) return <FinishingSignIn {...signingIn} />;
   return <Async result={result}>{(community) => <Screen community={community} />}</Async>;
 }
 

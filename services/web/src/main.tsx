@@ -12,6 +12,7 @@ import { Router } from "wouter";
 import { useHashLocation } from "wouter/use-hash-location";
 import { App } from "./App";
 import { resumeSignIn } from "./account/company";
+import { SignInAgain } from "./account/SignInAgain";
 import { dropStrayPush } from "./notifications/push";
 import { startWorker } from "./notifications/worker";
 import { isTransient } from "./relay/http";
@@ -39,7 +40,7 @@ keepFocus();
 restoreSession();
 const signingIn = resumeSignIn();
 if (me() && !signingIn) preconnect();
-signingIn?.catch(() => {}); // App shows the error, but may render only after the rejection
+signingIn?.result.catch(() => {}); // App shows the error, but may render only after the rejection
 startWorker();
 dropStrayPush().catch(console.warn);
 
@@ -53,6 +54,7 @@ createRoot(document.getElementById("root") as HTMLElement).render(
     <SWRConfig value={requests}>
       <Router hook={useHashLocation}>
         <Boundary>
+          <SignInAgain />
           <Dialogs>
             <Notifications position="top-center" />
             <App signingIn={signingIn} />

@@ -5,7 +5,9 @@ import { useState } from "react";
 import { Link } from "wouter";
 import { api } from "../relay/http";
 import type { Login } from "../relay/schema";
-import { relaySigns, useSession } from "../relay/session";
+import { me, relaySigns, useSession } from "../relay/session";
+import { openSignInTab, signInAgain } from "../relay/signInAgain";
+import { isManager, useRole } from "../state/people";
 import { ActionButton, Form } from "../ui/actions";
 import { Welcome } from "../ui/layout";
 
@@ -22,15 +24,16 @@ async function approve(code: string, { recipient }: Login) {
 }
 
 function consequence() {
-  if (relaySigns()) return "It will be able to do all that you can, until you revoke it under Sessions.";
+  if (relaySigns()) return "It will be able to read and write as you, until you revoke it under Sessions.";
   if (ownKey()) return "It gets a copy of your secret key, which cannot be taken back.";
-  return "It will be able to do all that you can, including administration, except sign events. You can revoke it under Sessions.";
+  return "It will be able to act as you, but not to sign events. You can revoke it under Sessions.";
 }
 
 /** The page on which a user approves "apiary login". The code is never in the URL, which anyone can send. */
 export default function ApproveDevice() {
   const [pending, setPending] = useState<{ code: string; login: Login }>();
   const [outcome, setOutcome] = useState<string>();
+  const needsSignIn = isManager(useRole(me())) && !ownKey();
   const back = (
     <Anchor component={Link} to="/" size="sm" ta="center">
       Back to the workspace
@@ -60,6 +63,12 @@ export default function ApproveDevice() {
   }
   const { code, login } = pending;
   const deny = () => api("DELETE /api/logins/{code}", { path: { code } }).then(() => setOutcome("Denied"));
+  const accept = () => approve(code, login).then(() => setOutcome("Device signed in"));
+  const signInAndAccept = async () => {
+    const signedIn = signInAgain();
+    if (relaySigns()) openSignInTab();
+    if (await signedIn) await accept();
+  };
   return (
     <Welcome title="Let this device act as you?" subtitle={consequence()}>
       <Text>
@@ -67,10 +76,13 @@ export default function ApproveDevice() {
         {login.same_network ? ", as this browser does." : ". This browser has another."}
       </Text>
       <Text data-tone="warn">If someone else gave you this code, they are trying to take your account.</Text>
-      <Form
-        submit="Approve"
-        onSubmit={() => approve(code, login).then(() => setOutcome("Device signed in"))}
-      />
+      {needsSignIn && <Text>It can administer the community only within an hour of your sign-in here.</Text>}
+      <Form submit="Approve" onSubmit={accept} />
+      {needsSignIn && (
+        <ActionButton size="sm" action={signInAndAccept}>
+          Sign in again and approve
+        </ActionButton>
+      )}
       <ActionButton size="sm" action={deny}>
         Deny
       </ActionButton>

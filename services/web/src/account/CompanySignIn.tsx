@@ -5,7 +5,7 @@ import { ActionButton } from "../ui/actions";
 import { describeError } from "../ui/format";
 import { Welcome } from "../ui/layout";
 import { Loading } from "../ui/states";
-import { startSignIn } from "./company";
+import { type SigningIn, startSignIn } from "./company";
 
 export function CompanyButton({ link }: { link: boolean }) {
   return (
@@ -15,14 +15,24 @@ export function CompanyButton({ link }: { link: boolean }) {
   );
 }
 
-/** Shown between the return from the provider and the reload that follows it. */
-export function FinishingSignIn({ result }: { result: Promise<void> }) {
+/** Shown on the way to and from the provider, and afterward if the browser does not let the tab close. */
+export function FinishingSignIn({ again, result }: SigningIn) {
+  const [done, setDone] = useState<unknown>();
   const [error, setError] = useState<unknown>();
-  useEffect(() => void result.catch(setError), [result]);
+  useEffect(() => void result.then(setDone, setError), [result]);
+  if (done) {
+    return (
+      <Welcome title="You have signed in again" subtitle="Close this tab, and continue where you were.">
+        <Button variant="default" onClick={() => location.reload()}>
+          Open the workspace here
+        </Button>
+      </Welcome>
+    );
+  }
   if (!error) return <Loading />;
   return (
     <Welcome title="You could not be signed in" subtitle={describeError(error)}>
-      <Button onClick={() => location.reload()}>Back</Button>
+      <Button onClick={() => location.reload()}>{again ? "Try again" : "Back"}</Button>
     </Welcome>
   );
 }

@@ -1,25 +1,17 @@
 import { Text, TextInput } from "@mantine/core";
 import { forgetDevice } from "../notifications/push";
-import { codeOf } from "../relay/errors";
 import { api, useApi } from "../relay/http";
-import { relaySigns, sign, signOut } from "../relay/session";
+import { signOut } from "../relay/session";
 import { useMyRole } from "../state/people";
 import { type Fields, Form } from "../ui/actions";
 import { Async } from "../ui/states";
-import { startSignIn } from "./company";
 
 const confirmation = "delete";
 
 async function deleteAccount(field: Fields) {
   if (field("confirmation").toLowerCase() !== confirmation)
     throw new Error(`Type "${confirmation}" to confirm.`);
-  try {
-    // The relay refuses an old session, so a browser that has the key signs the request.
-    await api("DELETE /api/account", relaySigns() ? {} : { signer: sign });
-  } catch (error) {
-    if (codeOf(error) !== "recent_sign_in_required") throw error;
-    return startSignIn(false);
-  }
+  await api("DELETE /api/account");
   await forgetDevice();
   await signOut();
 }
@@ -42,7 +34,6 @@ export default function DeleteAccount() {
               You also lose your membership. Other people's replies and quotes, your Git commits and the audit
               log remain.
             </Text>
-            {relaySigns() && <Text>You may have to sign in again and repeat this step.</Text>}
             <TextInput
               name="confirmation"
               label={`Type "${confirmation}" to confirm`}

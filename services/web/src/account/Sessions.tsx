@@ -1,7 +1,6 @@
 import { Group, Stack, Text } from "@mantine/core";
 import { decrypt, getConversationKey } from "nostr-tools/nip44";
 import { generateSecretKey, getPublicKey } from "nostr-tools/pure";
-import { codeOf } from "../relay/errors";
 import { api, relayUrl, useApi } from "../relay/http";
 import type { Token } from "../relay/schema";
 import { me, relaySigns } from "../relay/session";
@@ -10,7 +9,6 @@ import { DataTable } from "../ui/DataTable";
 import { formatDateTime } from "../ui/format";
 import { Page } from "../ui/layout";
 import { Async, Status } from "../ui/states";
-import { startSignIn } from "./company";
 import { Delegations, KeepChoices, keep, keyOf } from "./Delegations";
 import { KeyBackup } from "./KeyBackup";
 
@@ -22,22 +20,17 @@ const nameOf = ({ name, kind, host }: Token) =>
 
 async function exportKey() {
   const once = generateSecretKey();
-  try {
-    const { text } = await api("POST /api/key/export", { body: { recipient: getPublicKey(once) } });
-    openDialog(
-      "Your secret key",
-      <KeyBackup exported secret={decrypt(text, getConversationKey(once, me()))} />,
-    );
-  } catch (error) {
-    if (codeOf(error) !== "recent_sign_in_required") throw error;
-    await startSignIn(false);
-  }
+  const { text } = await api("POST /api/key/export", { body: { recipient: getPublicKey(once) } });
+  openDialog(
+    "Your secret key",
+    <KeyBackup exported secret={decrypt(text, getConversationKey(once, me()))} />,
+  );
 }
 
 const confirmExport = async () =>
   openForm({
     title: "Export your key?",
-    body: "Another Nostr client can then act as you, and revoking a session will not stop it. The export is recorded in the audit log. You may have to sign in again first.",
+    body: "Another Nostr client can then act as you, and revoking a session will not stop it. The export is recorded in the audit log.",
     submit: "Export key",
     destructive: true,
     onSubmit: exportKey,

@@ -1,11 +1,23 @@
 import { base64 } from "@scure/base";
 import { finalizeEvent, generateSecretKey } from "nostr-tools/pure";
 import { bytesToHex, hexToBytes } from "nostr-tools/utils";
+import { keepPush } from "../notifications/push";
 import { eraseClaims } from "../relay/claims";
 import { Kind, now, parseObject } from "../relay/events";
 import { api, query, relayUrl, useApi } from "../relay/http";
 import { upload } from "../relay/media";
-import { deviceName, me, sign, useSession } from "../relay/session";
+import {
+  deviceName,
+  endReplacedSession,
+  endSession,
+  hasReplacedSession,
+  me,
+  relaySigns,
+  replaceSession,
+  sign,
+  useSession,
+} from "../relay/session";
+import { signInAgainPage } from "../relay/signInAgain";
 import { saveProfile } from "../state/people";
 
 export const useSignInInfo = () => useApi("GET /api/sign-in", { signer: null });
@@ -20,6 +32,8 @@ interface Pending {
   secret?: string;
   /** The fragment of the page that the user wanted. */
   returnTo: string;
+  /** The key of a user who signs in again. */
+  again?: string;
 }
 
 const pendingItem = "company-sign-in";
@@ -32,27 +46,63 @@ function signerOf(secret?: string): typeof sign {
     finalizeEvent({ kind, tags, content: "", created_at: now() }, hexToBytes(secret));
 }
 
-/** Leaves for the provider. link makes the current key the account's, instead of using one in escrow. */
-export async function startSignIn(link: boolean) {
+/**
+ * Leaves for the provider. link makes the current key the account's, instead of using one in escrow. again
+ * is the key of a user who signs in again.
+ */
+export async function startSignIn(link: boolean, again?: string) {
   const secret = link ? undefined : bytesToHex(generateSecretKey());
-  const { url, state } = await api("POST /api/sign-in/start", { body: { link }, signer: signerOf(secret) });
+  const { url, state } = await api("POST /api/sign-in/start", {
+    body: { link, again },
+    signer: signerOf(secret),
+  });
   if (!/^https?:\/\//i.test(url)) throw new Error("The provider's address is not valid.");
   const returnTo = location.hash.startsWith("#/invite/") ? "" : location.hash;
-  localStorage.setItem(pendingItem, JSON.stringify({ state, secret, returnTo } satisfies Pending));
+  localStorage.setItem(pendingItem, JSON.stringify({ state, secret, returnTo, again } satisfies Pending));
   location.assign(url);
 }
 
-/** Finishes the sign-in if the page was opened with a provider's answer, and then reloads it. */
-export function resumeSignIn(): Promise<void> | undefined {
-  if (!location.hash.startsWith(answerPrefix)) return;
-  const answer = new URLSearchParams(location.hash.slice(answerPrefix.length));
-  const pending = parseObject<Pending>(localStorage.getItem(pendingItem) ?? "");
-  localStorage.removeItem(pendingItem);
-  history.replaceState(null, "", relayUrl(pending.returnTo)); // keeps the code out of the history
-  return finish(answer, pending);
+/** A sign-in that the page was opened for. */
+export interface SigningIn {
+  /** Another tab waits for the new session. Reloading this one starts the sign-in over. */
+  again: boolean;
+  /** It resolves to true if the sign-in has finished and no other page is about to load. */
+  result: Promise<unknown>;
 }
 
-async function finish(answer: URLSearchParams, { state, secret }: Partial<Pending>) {
+/** Starts to sign in again, or finishes a sign-in with the provider's answer, if the page was opened for that. */
+export function resumeSignIn(): SigningIn | undefined {
+  if (location.hash === signInAgainPage && relaySigns())
+    return { again: true, result: startSignIn(false, me()) };
+  if (!location.hash.startsWith(answerPrefix)) return void retireSession();
+  const answer = new URLSearchParams(location.hash.slice(answerPrefix.length));
+  const pending = parseObject<Pending>(localStorage.getItem(pendingItem) ?? "");
+  if (answer.get("state") === pending.state) localStorage.removeItem(pendingItem); // else it is another tab's
+  history.replaceState(null, "", relayUrl(pending.returnTo)); // keeps the code out of the history
+  return { again: Boolean(pending.again), result: finish(answer, pending) };
+}
+
+/** Signs a replaced session out. If that fails, the next page to load tries again. */
+async function retireSession() {
+  if (!hasReplacedSession()) return;
+  await keepPush().catch(console.warn);
+  await endReplacedSession().catch(console.warn);
+}
+
+async function finishAgain(pubkey: string, session: string) {
+  // During an upgrade, the replica that redeems the code may be too old to check this.
+  if (pubkey !== me()) {
+    await endSession(session);
+    throw new Error("This is another person's account. Sign in with the account that you are already using.");
+  }
+  replaceSession(session);
+  await retireSession();
+  history.replaceState(null, "", relayUrl());
+  window.close();
+  return true;
+}
+
+async function finish(answer: URLSearchParams, { state, secret, again }: Partial<Pending>) {
   // Anyone can send a link with the answer to their own sign-in.
   if (!state || answer.get("state") !== state)
     throw new Error("This sign-in was not started in this browser.");
@@ -62,6 +112,7 @@ async function finish(answer: URLSearchParams, { state, secret }: Partial<Pendin
     body: { code, state, device: deviceName() },
     signer: signerOf(secret),
   });
+  if (again) return finishAgain(pubkey, session);
   const { credentials } = useSession.getState();
   if (pubkey !== me()) {
     // Drafts and unsent messages belong to the previous key.

@@ -2,7 +2,6 @@ import { Button, Group, MultiSelect, NativeSelect, Stack, Text, Textarea, TextIn
 import { type PropsWithChildren, type SyntheticEvent, useState } from "react";
 import { api, useApi } from "../relay/http";
 import type { Access, Settings as Change, SettingsView } from "../relay/schema";
-import { relaySigns, sign } from "../relay/session";
 import { useChannels } from "../state/channels";
 import { useCommunity } from "../state/community";
 import { loadAccount } from "../state/notifications";
@@ -75,9 +74,7 @@ export function Settings() {
   const result = useApi("GET /api/settings");
   const community = useCommunity();
   const store = async (body: Change) => {
-    // An old session cannot open the community, so a browser that has the key signs the request.
-    const proof = body.access && !relaySigns() ? { signer: sign } : {};
-    const saved = await api("PATCH /api/settings", { body, ...proof });
+    const saved = await api("PATCH /api/settings", { body });
     await result.mutate(saved, { revalidate: false });
     const { name, description, access } = saved;
     const limitation = { restricted_writes: access === "closed" };

@@ -4,7 +4,7 @@ import { codesProtocol } from "../relay/errors";
 import { Kind, parseObject } from "../relay/events";
 import { apiUrl, relayUrl } from "../relay/http";
 import { backoffMs } from "../relay/retry";
-import { sign } from "../relay/session";
+import { relaySigns, savedSecret, sign } from "../relay/session";
 
 /** The pauses between this many attempts add up to about the relay's lease and grace period. */
 const maxAttempts = 8;
@@ -49,6 +49,7 @@ export function openSocket(channel: string, id: string, events: SocketEvents) {
   let socket: WebSocket | undefined;
   let timer: number | undefined; // the handshake timeout or the backoff
   let failures = 0;
+  let session = ""; // the browser's session when the socket logged in
   let peers: Peer[] = [];
 
   function setPeers(roster: Peer[]) {
@@ -88,6 +89,7 @@ export function openSocket(channel: string, id: string, events: SocketEvents) {
 
   async function authenticate(challenge: string) {
     const challenged = socket;
+    session = savedSecret();
     try {
       const event = await sign(Kind.Auth, [
         ["relay", websocketUrl()],
@@ -117,7 +119,8 @@ export function openSocket(channel: string, id: string, events: SocketEvents) {
         setPeers(peers.filter((peer) => peer.peer_index !== roster.peer_index));
         break;
       case "error":
-        if (code === "join_rejected") reconnect();
+        // Signing in again ends the earlier session, and with it this socket.
+        if (code === "join_rejected" || (!code && relaySigns() && session !== savedSecret())) reconnect();
         else fail(new Error(refusals[code] ?? message));
     }
   }

@@ -42,16 +42,28 @@ async function register({ push_key }: Account) {
   const created = await Promise.race([subscribe(push_key), timeout(subscribeTimeoutMs)]).catch((cause) => {
     throw new Error("The browser's push service cannot be reached, or is turned off.", { cause });
   });
-  const { p256dh = "", auth = "" } = created.toJSON().keys ?? {};
   localStorage.setItem(storageKey, idOf(created));
-  await callAccount("POST /api/notifications/devices", {
-    body: { name: deviceName(), endpoint: created.endpoint, keys: { p256dh, auth } },
-    // A device ends with the session that registers it. A key replaces its sessions silently.
-    signer: relaySigns() ? undefined : sign,
-  }).catch((error) => {
+  await addDevice(created).catch((error) => {
     localStorage.removeItem(storageKey);
     throw error;
   });
+}
+
+function addDevice(device: PushSubscription) {
+  const { p256dh = "", auth = "" } = device.toJSON().keys ?? {};
+  return callAccount("POST /api/notifications/devices", {
+    body: { name: deviceName(), endpoint: device.endpoint, keys: { p256dh, auth } },
+    // A device ends with the session that registers it. A key replaces its sessions silently.
+    signer: relaySigns() ? undefined : sign,
+  });
+}
+
+/** Moves this browser's device to its new session. A device that a thief has added ends with the old one. */
+export async function keepPush() {
+  const current = await subscription();
+  if (!relaySigns() || !current || idOf(current) !== thisDevice()) return;
+  // The user may have removed the device from another browser.
+  if (hasPush(await callAccount("GET /api/notifications"))) await addDevice(current);
 }
 
 export async function enablePush(account: Account) {

@@ -35,6 +35,17 @@ test("a reconnect resumes from the cursor, before other work", async () => {
   assert.deepEqual(seen, ["start", "missed", "online"]);
 });
 
+test("a new session gets a new socket at once, and its subscriptions resume", async () => {
+  const { clock, relay, connection, seen } = await setUp();
+  const first = relay.socket;
+  connection.logInAgain();
+  assert.notEqual(relay.socket, first);
+  relay.store(fakeEvent("missed"));
+  void connection.untilOnline().then(() => seen.push(`online: ${connection.isOnline()}`));
+  await clock.advance(100);
+  assert.deepEqual(seen.toSorted(), ["missed", "online: true", "start"]);
+});
+
 test("a subscription starts over after a long absence", async () => {
   const { clock, relay, seen } = await setUp();
   relay.socket.cut();

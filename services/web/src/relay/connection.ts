@@ -130,6 +130,25 @@ export class Connection {
     else void this.#authenticate(this.#challenge);
   }
 
+  /** Replaces the socket at once, because the session that it logged in with has been replaced. */
+  logInAgain() {
+    this.#disconnect({ status: "offline" });
+    this.#open();
+  }
+
+  /** Waits until the app is online, but no longer than a login can take. */
+  untilOnline = () =>
+    new Promise<void>((resolve) => {
+      if (this.isOnline()) return resolve();
+      const finish = () => {
+        stop();
+        cancel();
+        resolve();
+      };
+      const stop = this.store.subscribe(() => this.isOnline() && finish());
+      const cancel = this.environment.clock.after(acknowledgeTimeoutMs, finish);
+    });
+
   /** Closes the socket, because the device has lost its network. */
   goOffline() {
     if (this.#socket) this.#reconnect();
@@ -327,7 +346,9 @@ export class Connection {
   #handleClosed(id: string, reason: string, code?: Code) {
     const subscription = this.#subscriptions.get(id);
     if (!subscription) return;
-    if (isRetryable(reason)) {
+    if (code === "credential_ended") {
+      this.#reconnect(); // another tab may have replaced the session, and otherwise the login is denied
+    } else if (isRetryable(reason)) {
       const delayMs = backoffMs(++subscription.failures, new RelayError(reason));
       subscription.cancelRetry = this.environment.clock.after(delayMs, () => this.#sendRequest(id));
       subscription.caughtUp = false;

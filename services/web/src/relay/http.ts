@@ -1,7 +1,8 @@
 import useSWR, { mutate, type SWRConfiguration } from "swr";
 import { codeOf } from "./errors";
 import type { Arguments, Output, Route } from "./routes";
-import { dropSession, relaySigns, sessionSecret, sign } from "./session";
+import { dropSession, relaySigns, savedSecret, sessionSecret, sign } from "./session";
+import { withRecentSignIn } from "./signInAgain";
 import { type AnyInput, call } from "./transport";
 
 export {
@@ -15,18 +16,22 @@ export {
   type Transport,
 } from "./transport";
 
+type Send = (header: string) => Promise<Response>;
+
 /**
  * Calls send with the Authorization header of the user's session. If there is none, or it has ended, signed
- * makes the header instead.
+ * makes the header instead. The user signs in again if the request needs that.
  */
-export async function authorized(
-  send: (header: string) => Promise<Response>,
-  signed: () => Promise<string>,
-): Promise<Response> {
+export const authorized = (send: Send, signed: () => Promise<string>) =>
+  withRecentSignIn(() => sendInSession(send, signed));
+
+async function sendInSession(send: Send, signed: () => Promise<string>): Promise<Response> {
   const secret = await sessionSecret();
   if (!secret) return send(await signed());
   return send(`Bearer ${secret}`).catch(async (error) => {
-    if (codeOf(error) !== "credential_ended" || relaySigns()) throw error;
+    if (codeOf(error) !== "credential_ended") throw error;
+    if (savedSecret() && savedSecret() !== secret) return sendInSession(send, signed); // it was just replaced
+    if (relaySigns()) throw error;
     dropSession(secret);
     return send(await signed());
   });

@@ -10,6 +10,7 @@ import { bytesToHex, hexToBytes } from "nostr-tools/utils";
 import { create } from "zustand";
 import { persist } from "zustand/middleware";
 import { eraseClaims } from "./claims";
+import { codeOf } from "./errors";
 import { type Event, isHex32, Kind, now, parseObject } from "./events";
 import { script } from "./scripts";
 import { call, withSession } from "./transport";
@@ -76,7 +77,7 @@ async function openSigner(credentials: Credentials, firstUse = false): Promise<S
     if (!window.nostr) throw new Error("No Nostr extension was found in this browser.");
     return window.nostr;
   }
-  if (credentials.type === "session") return relaySigner(credentials.secret);
+  if (credentials.type === "session") return relaySigner;
   const secret = hexToBytes(credentials.secret);
   if (credentials.type === "key") {
     return {
@@ -100,22 +101,20 @@ async function openSigner(credentials: Credentials, firstUse = false): Promise<S
 }
 
 /** Leaves events unsigned, because the relay signs them when they are published. */
-function relaySigner(secret: string): Signer {
-  return {
-    getPublicKey: async () => me(),
-    signEvent: async (template) => {
-      const tags = template.kind === Kind.Auth ? [["credential", secret]] : template.tags;
-      const event = { ...template, tags, pubkey: me() };
-      return { ...event, id: getEventHash(event), sig: "0".repeat(128) };
-    },
-    nip44: {
-      encrypt: async (_, text) =>
-        (await call("POST /api/key/encrypt", { body: { text } }, withSession(secret))).text,
-      decrypt: async (_, text) =>
-        (await call("POST /api/key/decrypt", { body: { text } }, withSession(secret))).text,
-    },
-  };
-}
+const relaySigner: Signer = {
+  getPublicKey: async () => me(),
+  signEvent: async (template) => {
+    const tags = template.kind === Kind.Auth ? [["credential", savedSecret()]] : template.tags;
+    const event = { ...template, tags, pubkey: me() };
+    return { ...event, id: getEventHash(event), sig: "0".repeat(128) };
+  },
+  nip44: {
+    encrypt: async (_, text) =>
+      (await call("POST /api/key/encrypt", { body: { text } }, withSession(savedSecret()))).text,
+    decrypt: async (_, text) =>
+      (await call("POST /api/key/decrypt", { body: { text } }, withSession(savedSecret()))).text,
+  },
+};
 
 function localCipher(secret: Uint8Array): Cipher {
   const apply = (method: keyof Cipher) => async (pubkey: string, data: string) => {
@@ -179,24 +178,62 @@ export function deviceName(): string {
 const withoutSessionMs = 30_000;
 let starting: { result: Promise<void>; at: number } | undefined;
 
-async function startSession() {
-  const { token = "" } = await call("POST /api/session", { body: { name: deviceName() }, signer: sign });
-  useSession.setState({ bearer: token });
+const secretOf = ({ credentials, bearer = "" }: Session) =>
+  credentials?.type === "session" ? credentials.secret : bearer;
+
+/** Returns the secret of this browser's session, or "". */
+export const savedSecret = () => secretOf(useSession.getState());
+
+const saveSecret = (secret: string) =>
+  useSession.setState(relaySigns() ? { credentials: { type: "session", secret } } : { bearer: secret });
+
+/** Calls listener when this tab or another has started a session, and returns a function that stops that. */
+export const onNewSession = (listener: () => void) =>
+  useSession.subscribe(
+    (state, before) => secretOf(state) && secretOf(state) !== secretOf(before) && listener(),
+  );
+
+/** Holds the secret of a replaced session until that has been signed out, which a closed tab can delay. */
+const replacedItem = "replaced-session";
+
+export const hasReplacedSession = () => localStorage.getItem(replacedItem) !== null;
+
+/** Makes all tabs use another session of the same user. Call endReplacedSession afterward. */
+export function replaceSession(secret: string) {
+  if (savedSecret()) localStorage.setItem(replacedItem, savedSecret());
+  saveSecret(secret);
 }
 
-function savedSecret() {
-  const { credentials, bearer } = useSession.getState();
-  return credentials?.type === "session" ? credentials.secret : bearer;
+/** Signs a session out, which keeps its agents and tokens. It may have ended already. */
+export async function endSession(secret: string) {
+  await call("DELETE /api/session", {}, withSession(secret)).catch((error) => {
+    if (codeOf(error) !== "credential_ended") throw error;
+  });
+}
+
+/** Signs out the session that replaceSession has replaced, if any, because a thief may have a copy. */
+export async function endReplacedSession() {
+  const secret = localStorage.getItem(replacedItem);
+  if (!secret) return;
+  await endSession(secret);
+  localStorage.removeItem(replacedItem);
+}
+
+/** Exchanges a signature for a session, which replaces the current one. */
+export async function signNewSession() {
+  const { token = "" } = await call("POST /api/session", { body: { name: deviceName() }, signer: sign });
+  replaceSession(token);
+  void endReplacedSession().catch(console.warn);
 }
 
 /**
  * Returns the secret of this browser's session, and starts one if necessary. There is none for a user
  * without access or on an operator host, so the request must then be signed.
  */
-export async function sessionSecret(): Promise<string | undefined> {
+export async function sessionSecret(): Promise<string> {
   if (savedSecret() || !me()) return savedSecret();
   if (!starting || Date.now() - starting.at > withoutSessionMs)
-    starting = { result: startSession().catch(() => {}), at: Date.now() };
+    starting = { result: signNewSession().catch(() => {}), at: Date.now() };
   await starting.result;
   return savedSecret();
 }
@@ -215,8 +252,7 @@ export async function signOut() {
   const timeout = new Promise((resolve) => setTimeout(resolve, signOutTimeoutMs));
   const secret = savedSecret();
   const erased = eraseClaims();
-  if (secret)
-    await Promise.race([call("DELETE /api/session", {}, withSession(secret)).catch(console.warn), timeout]);
+  await Promise.race([Promise.allSettled([secret && endSession(secret), endReplacedSession()]), timeout]);
   await Promise.race([erased, timeout]);
   localStorage.clear();
   sessionStorage.clear();
@@ -226,19 +262,34 @@ export async function signOut() {
 /** Loads the saved session. It must be called before the first render. */
 export function restoreSession() {
   void useSession.persist.rehydrate();
-  // Tabs sign in and out together. A tab left on the sign-in screen could otherwise overwrite the key.
-  addEventListener("storage", () => {
-    const { state } = parseObject<{ state: Session }>(localStorage.getItem("session") ?? "");
-    const { credentials, backedUp, remindAt = 0 } = useSession.getState();
-    const hasNewSession = relaySigns() && JSON.stringify(state?.credentials) !== JSON.stringify(credentials);
-    if ((state?.pubkey ?? "") !== me() || hasNewSession) {
-      sessionStorage.clear();
-      return location.reload();
-    }
-    // This tab's next change would otherwise bring back a reminder that another tab has dismissed.
-    if (state?.backedUp && !backedUp) useSession.setState({ backedUp: true });
-    if (state?.remindAt && state.remindAt > remindAt) useSession.setState({ remindAt: state.remindAt });
-  });
+  addEventListener("storage", followOtherTabs);
+  // A phone suspends this tab while the user signs in again on another.
+  addEventListener("visibilitychange", adoptSession, { capture: true });
+}
+
+const storedState = () => parseObject<{ state: Session }>(localStorage.getItem("session") ?? "").state ?? {};
+
+const signsAlike = (state: Session) =>
+  (state.pubkey ?? "") === me() && (state.credentials?.type === "session") === relaySigns();
+
+/** Takes over the session that another tab has started for the same user. */
+function adoptSession() {
+  const state = storedState();
+  if (signsAlike(state) && secretOf(state) && secretOf(state) !== savedSecret()) saveSecret(secretOf(state));
+}
+
+/** Tabs sign in and out together. A tab left on the sign-in screen could otherwise overwrite the key. */
+function followOtherTabs() {
+  const state = storedState();
+  const { backedUp, remindAt = 0 } = useSession.getState();
+  if (!signsAlike(state)) {
+    sessionStorage.clear();
+    return location.reload();
+  }
+  adoptSession();
+  // This tab's next change would otherwise bring back a reminder that another tab has dismissed.
+  if (state.backedUp && !backedUp) useSession.setState({ backedUp: true });
+  if (state.remindAt && state.remindAt > remindAt) useSession.setState({ remindAt: state.remindAt });
 }
 
 function currentSigner(): Promise<Signer> {

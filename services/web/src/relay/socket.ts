@@ -7,7 +7,8 @@ import { Connection, type Subscription } from "./connection";
 import { codesProtocol } from "./errors";
 import { type Event, Kind, parseObject } from "./events";
 import { nonceTag, query, relayUrl, syncClock } from "./http";
-import { sign } from "./session";
+import { onNewSession, relaySigns, sign } from "./session";
+import { withRecentSignIn } from "./signInAgain";
 import { systemClock } from "./timers";
 
 const socketUrl = () => relayUrl().replace(/^http/, "ws");
@@ -32,8 +33,11 @@ export const {
   onArrival,
   preconnect,
   subscribe,
-  submit,
 } = connection;
+
+/** Sends a signed event. After any error except a Rejection, the relay may still have stored it. */
+export const submit = (event: Event) =>
+  withRecentSignIn(() => connection.submit(event), connection.untilOnline);
 
 /** Logs in, and keeps the connection open until access is denied. */
 export function connect() {
@@ -41,6 +45,11 @@ export function connect() {
   addEventListener("online", () => connection.wake());
   addEventListener("pageshow", ({ persisted }) => persisted && connection.wake());
   addEventListener("visibilitychange", () => document.hidden || connection.wake(), { capture: true });
+  onNewSession(() => {
+    if (!relaySigns()) return; // the socket has logged in with a signature
+    if (useConnection.getState().status === "denied") location.reload();
+    else connection.logInAgain();
+  });
   connection.start();
 }
 
@@ -86,6 +95,8 @@ export async function queryStored(...filters: Filter[]): Promise<Event[]> {
 
 /** Signs and sends an event. It returns the JSON response if the event is a command that has one. */
 export async function publish(kind: number, tags: string[][], content = "", createdAt?: number) {
-  const message = await submit(await sign(kind, [...tags, nonceTag()], content, createdAt));
+  // A second attempt is signed anew, because a sign-in can take longer than an event's date is accepted.
+  const send = async () => connection.submit(await sign(kind, [...tags, nonceTag()], content, createdAt));
+  const message = await withRecentSignIn(send, connection.untilOnline);
   return parseObject<Record<string, string>>(message.replace(/^response:/, ""));
 }

@@ -13,6 +13,7 @@ export const explanations: Partial<Record<Code, string>> = {
   relay_membership_required: "You are not a member of this community.",
   moderator_required: "Only the community's owners and admins can do this.",
   owner_required: "Only an owner of the community can do this.",
+  recent_sign_in_required: "This was not done, because you did not sign in again.",
   banned: "You are banned from this community, or this key was replaced.",
   target_not_member: "This person is not a member of the community.",
   target_not_in_channel: "This person is no longer in the channel.",
