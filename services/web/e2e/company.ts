@@ -152,5 +152,6 @@ export function ageSessions(origin: string) {
 /** Presses a button that opens the provider's tab, and waits until approve has made that tab close. */
 export async function signInAgain(page: Page, approve: (tab: Page) => Promise<void>, name = "Sign in again") {
   const [tab] = await Promise.all([page.context().waitForEvent("page"), button(page, name).press("Enter")]);
-  await Promise.all([tab.waitForEvent("close"), approve(tab)]);
+  await approve(tab);
+  await expect.poll(() => tab.isClosed()).toBe(true);
 }

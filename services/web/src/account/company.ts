@@ -70,7 +70,7 @@ export interface SigningIn {
   result: Promise<unknown>;
 }
 
-/** Starts to sign in again, or finishes a sign-in with the provider's answer, if the page was opened for that. */
+/** Starts to sign in again, or redeems the provider's answer, if the page was opened for that. */
 export function resumeSignIn(): SigningIn | undefined {
   if (location.hash === signInAgainPage && relaySigns())
     return { again: true, result: startSignIn(false, me()) };

@@ -70,8 +70,9 @@ export function keepFocus() {
       return;
     }
     wasLost = true;
-    const isBusy = element.isConnected && element.matches("[data-loading], input:disabled");
-    if (isBusy) return;
+    // A busy element gets the focus back when it has finished, also if a dialog above it has closed.
+    const topmost = places.find(({ layer }) => layer?.isConnected ?? true)?.element;
+    if (topmost?.isConnected && topmost.matches("[data-loading], input:disabled")) return;
     const candidates = places.flatMap((place) => [place.element, ...place.substitutes()]);
     focus(candidates.find(isUsable), { preventScroll: true });
   };
