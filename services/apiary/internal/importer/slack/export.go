@@ -129,9 +129,21 @@ func (x *Export) reserve(overhead int, texts ...string) error {
 	return nil
 }
 
+// threadSet holds the threads of one conversation.
+type threadSet map[timestamp]bool
+
+// add adds m's thread. It fails if m's conversation or day is too large to convert.
+func (threads threadSet) add(m *message) error {
+	threads[m.thread] = true
+	if len(threads) > maxThreads || m.number > maxDayMessages {
+		return fmt.Errorf("more than %d messages in a day or %d threads in a conversation", maxDayMessages, maxThreads)
+	}
+	return nil
+}
+
 // surveyConversation also removes the damaged files from c.days.
 func (x *Export) surveyConversation(ctx context.Context, c *conversation, progress func()) error {
-	threads := map[timestamp]bool{}
+	threads := threadSet{}
 	var intact []*zip.File
 	var hasValid, hasInvalid bool
 	for _, day := range c.days {
@@ -147,9 +159,8 @@ func (x *Export) surveyConversation(ctx context.Context, c *conversation, progre
 			progress()
 			hasValid = hasValid || m.skipped == ""
 			hasInvalid = hasInvalid || m.ts == 0
-			threads[m.thread] = true
-			if len(threads) > maxThreads || m.number > maxDayMessages {
-				return fmt.Errorf("more than %d messages in a day or %d threads in a conversation", maxDayMessages, maxThreads)
+			if err := threads.add(m); err != nil {
+				return err
 			}
 			return x.survey(day, m)
 		})
