@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/admin"
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/syncbuf"
 )
 
@@ -266,4 +267,11 @@ func TestChangedSettings(t *testing.T) {
 	loaded, err := config.Parse("hive", &settings{}, []string{"--rooms=4"}, config.Options{Environ: []string{}})
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"rooms": "4"}, changedSettings(loaded))
+}
+
+func TestNewCredentials_RequiresACertificateToServeTLS(t *testing.T) {
+	cfg := serviceauth.NewKeyring("gateway").Config("gateway")
+	cfg.TLSCA = "ca.pem"
+	_, err := newCredentials(Descriptor{}, cfg)
+	require.ErrorContains(t, err, "auth.tls-cert is required")
 }

@@ -250,3 +250,21 @@ func TestPing_TakesAMessageForAReplyOnce(t *testing.T) {
 	require.NoError(t, b.Ping(ctx))
 	require.ErrorIs(t, b.Ping(ctx), context.DeadlineExceeded)
 }
+
+func TestConnect_RejectsIncompleteCredentials(t *testing.T) {
+	t.Parallel()
+	for want, change := range map[string]func(*bus.Config){
+		"must be set together": func(c *bus.Config) { c.Cert = "cert" },
+		"requires auth.key":    func(c *bus.Config) { c.UseAuthKey = true },
+		"mutually exclusive": func(c *bus.Config) {
+			c.UseAuthKey = true
+			c.Credentials = "file"
+		},
+	} {
+		cfg := bustest.Config()
+		cfg.URL = config.NewSecret("nats://127.0.0.1:1")
+		change(&cfg)
+		_, err := bus.Connect(t.Context(), cfg, bus.Options{Log: slog.New(slog.DiscardHandler)})
+		require.ErrorContains(t, err, want)
+	}
+}

@@ -1,6 +1,7 @@
 package bus_test
 
 import (
+	"fmt"
 	"log/slog"
 	"sync"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
+	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 )
@@ -78,4 +80,29 @@ func TestSet_TreatsNoReportAsBetterThanHealthy(t *testing.T) {
 		ownsAny = ownsAny || healthy.Owns(community)
 	}
 	require.True(t, ownsAny)
+}
+
+func TestSet_LimitsTheReplicasThatItRemembers(t *testing.T) {
+	t.Parallel()
+	nats := bustest.NewBus(t)
+	set := replicas.NewSet("gateway", nats, nil, slog.New(slog.DiscardHandler))
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { _ = set.Run(t.Context(), func() {}) })
+	// Reports can be lost and expire, so each round repeats them. The last one shows that the others were handled.
+	round := 0
+	var others map[string]replicas.Load
+	require.Eventually(t, func() bool {
+		others = set.Others()
+		if len(others) >= 1024 && others["0"].Connections == round {
+			return true
+		}
+		round++
+		for id := range 1026 {
+			_ = nats.Notify(t.Context(), subject.Replicas("gateway"),
+				fmt.Appendf(nil, `{"id":"%d","connections":%d}`, id%1025, round*(id/1025)))
+		}
+		return false
+	}, time.Minute, 100*time.Millisecond)
+	require.Len(t, others, 1024)
 }

@@ -137,3 +137,11 @@ func TestExtract_FollowsNoLinkOutOfTheDirectory(t *testing.T) {
 	require.NoError(t, writeThrough("file"))
 	require.ErrorContains(t, writeThrough("../file"), "escapes")
 }
+
+func TestExtract_CreatesNoDevice(t *testing.T) {
+	var data bytes.Buffer
+	archive := tar.NewWriter(&data)
+	require.NoError(t, archive.WriteHeader(&tar.Header{Name: "disk", Typeflag: tar.TypeBlock}))
+	require.NoError(t, archive.Close())
+	require.ErrorContains(t, extract(tar.NewReader(&data), t.TempDir()), "unsupported type")
+}

@@ -28,6 +28,7 @@ func TestDecode_RequiresOneObjectWithKnownFields(t *testing.T) {
 		`{"max_uses":-1}`:                       `max_uses has the wrong type or is out of range; send an integer`,
 		`{"max_uses":3}{"max_uses":4}`:          `unexpected data after the JSON object`,
 		`{"max_uses":3} x`:                      `unexpected data after the JSON object`,
+		"{\"\xff\":1}":                          `the body must be UTF-8 text`,
 		`null`:                                  `the body must be a JSON object`,
 		`[]`:                                    `the body must be a JSON object`,
 		`{"max_uses":`:                          `the body is not valid JSON: unexpected end of JSON input`,

@@ -230,3 +230,13 @@ func TestLimit_RotatesAmongCommunities(t *testing.T) {
 		require.Equal(t, []tenant.ID{1, 1, 2, 1}, []tenant.ID{<-served, <-served, <-served, <-served})
 	})
 }
+
+func TestLimit_RefusesARequestThatGetsNoSlotInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := httpapi.NewMux(httpapi.Config{Log: discard, MaxRequests: 1})
+		err := m.Limit(t.Context(), func(context.Context) error {
+			return m.Limit(t.Context(), func(context.Context) error { return nil })
+		})
+		require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
+	})
+}

@@ -191,3 +191,11 @@ func TestClient_HidesResolverAddress(t *testing.T) {
 	require.EqualError(t, newFakeNetwork(t).get(t, "http://missing.test"),
 		`Get "http://missing.test": cannot resolve host "missing.test"`)
 }
+
+func TestNew_RequiresBothLimits(t *testing.T) {
+	t.Parallel()
+	for _, cfg := range []Config{{Timeout: time.Second}, {MaxResponseBytes: 1}} {
+		_, err := New(cfg)
+		require.ErrorContains(t, err, "must be positive")
+	}
+}

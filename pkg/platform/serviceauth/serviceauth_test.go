@@ -3,6 +3,7 @@ package serviceauth
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -96,4 +97,30 @@ func TestNew_RejectsInvalidConfig(t *testing.T) {
 		require.ErrorContains(t, err, want)
 		require.NotContains(t, err.Error(), key.Reveal())
 	}
+}
+
+func TestVerify_BoundsItsCache(t *testing.T) {
+	c := mustNew(t, NewKeyring("gateway").Config("gateway"))
+	for i := range maxVerified {
+		c.verified[strconv.Itoa(i)] = true
+	}
+	_, err := c.Verify(c.Token("ingest"), "ingest")
+	require.NoError(t, err)
+	require.Len(t, c.verified, 1)
+}
+
+// Verify would panic on a key of another length.
+func TestRetire_IgnoresMalformedKeys(t *testing.T) {
+	c := mustNew(t, NewKeyring("gateway").Config("gateway"))
+	c.Retire([]string{"not hex", "abcd"})
+	require.Empty(t, c.RetiredKeys())
+}
+
+func TestSupersede_NeverTrustsARetiredKeyAgain(t *testing.T) {
+	old := NewKeyring("gateway")
+	entries, dropped, err := NewKeyring("gateway").Supersede(old.TrustedKeys())
+	require.NoError(t, err)
+	require.Equal(t, []string{"gateway"}, dropped)
+	_, _, err = old.Supersede(entries)
+	require.ErrorContains(t, err, "gateway.key is retired")
 }

@@ -2,6 +2,9 @@ package agent
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent/acpclient"
 )
 
 func TestReadFile_LimitsSize(t *testing.T) {
@@ -40,4 +44,25 @@ func TestFilesAfter_OmitsWhatAnEditHasRemoved(t *testing.T) {
 	} {
 		require.Equal(t, want, slices.Collect(filesAfter(*event(first), edit).All("imeta")))
 	}
+}
+
+func TestReceiveFiles_LimitsTheImagesInAPrompt(t *testing.T) {
+	t.Parallel()
+	h, err := newTestRunner(t, scriptConfig(t, ""))
+	require.NoError(t, err)
+	c := startWorkspace(t, h, openThread(t, h.store, "a")).container
+	image := append([]byte("GIF89a"), make([]byte, maxImageBytes/2)...)
+	relay := startRelay(t, func(w http.ResponseWriter, _ *http.Request) { w.Write(image) })
+	tags := slices.Repeat(nostr.Tags{{"imeta", "filename a.gif", fmt.Sprintf("x %x", sha256.Sum256(image))}}, 2)
+	blocks, failures := receiveFiles(t.Context(), relay, c, acp.PromptCapabilities{Image: true}, tags)
+	require.Empty(t, failures)
+	require.Len(t, slices.DeleteFunc(blocks, func(b acp.ContentBlock) bool { return b.Image == nil }), 1)
+}
+
+func TestSendFiles_LimitsTheirNumber(t *testing.T) {
+	t.Parallel()
+	running := &turn{launcher: new(launcher), attachments: make([]attachment, maxFiles)}
+	running.asAgent = startRelay(t, http.NotFound)
+	reply := acpclient.Reply{Overflow: "the rest"}
+	require.ErrorContains(t, running.sendFiles(t.Context(), nil, reply), "a reply can have 10 files")
 }

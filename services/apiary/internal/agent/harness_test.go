@@ -140,6 +140,10 @@ func TestRunner_ExplainsMistakes(t *testing.T) {
 		"set ANTHROPIC_API_KEY":      func(c *Config) { c.Command = []string{"claude"} },
 		"--model works only for":     func(c *Config) { c.Model = "local" },
 		"the variable is not set":    func(c *Config) { c.Secrets = []string{"MISSING"} },
+		"unsupported ACP version 2": func(c *Config) {
+			c.Command[2] = `read _; echo '{"id":1,"result":{"protocolVersion":2}}'; read _`
+		},
+		"OPENAI_BASE_URL must be a URL": func(c *Config) { c.Environ = append(c.Environ, "OPENAI_BASE_URL=ftp://a") },
 		"cannot set hostNetwork": func(c *Config) {
 			c.Sandbox = "kubernetes"
 			c.PodSpec = map[string]any{"hostNetwork": true}

@@ -240,3 +240,15 @@ func restoreReleased(t *testing.T, file string, version int) testRelay {
 	}
 	return relay
 }
+
+func TestRestore_TakesNoHostOfAnotherCommunity(t *testing.T) {
+	relay := newRelay(t, pgtest.URL(t))
+	require.NoError(t, relay.restore(newForgery(1).encode(t)))
+	thief := newForgery(2)
+	thief.Communities[0].Hosts = []string{"1.example"}
+	require.ErrorContains(t, relay.restore(thief.encode(t)), "the host 1.example belongs to another community")
+}
+
+func TestSelect_RequiresAHostOfTheArchive(t *testing.T) {
+	require.ErrorContains(t, newForgery(1).Select("2.example"), "no community with the host 2.example")
+}

@@ -5,18 +5,21 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/auth"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 	"github.com/apiary-relay/apiary/services/media/internal/members"
 )
 
@@ -69,4 +72,36 @@ func TestMembers_LimitAttestations(t *testing.T) {
 		err = check(outage)
 	}
 	require.ErrorContains(t, err, "too many new agents")
+}
+
+// The access is read again when a push commits, long after the request was authenticated.
+func TestRepository_RequiresMembershipOfTheCommunity(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, objstore.Config{})
+	f.exec(`UPDATE ingest.communities SET access = 'closed'`)
+	_, err := f.catalog.Repository(t.Context(), catalog.User{Community: 1, PubKey: site.Owner}, "", site.Owner, site.Name)
+	require.ErrorContains(t, err, "not a relay member")
+}
+
+func TestPush_IsRefusedDuringATimeout(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, objstore.Config{})
+	f.exec(`INSERT INTO ingest.timeouts (community_id, pubkey, decided_by, expires_at) VALUES (1, $1, $1, 'infinity')`,
+		site.Owner[:])
+	require.Contains(t, f.post(f.start(), strings.NewReader("0000")), "you are timed out", "without an advertisement")
+
+	user := catalog.User{Community: 1, PubKey: site.Owner}
+	repo, err := f.catalog.Repository(t.Context(), user, "", site.Owner, site.Name)
+	require.NoError(t, err)
+	_, err = repo.CheckPush(nil)
+	require.ErrorContains(t, err, "you are timed out", "a merge and a commit")
+}
+
+func TestBrowse_FindsNoRepositoryWithAnInvalidName(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, objstore.Config{})
+	f.exec(`UPDATE media.repositories SET name = '.site'`)
+	query := api.ContentsQuery{RepositoryRef: api.RepositoryRef{Owner: site.Owner, Name: ".site"}}
+	_, err := api.GetRepositoryContents.Call(t.Context(), f.browser(f.start()).client, query)
+	require.ErrorContains(t, err, "repository not found")
 }

@@ -1,6 +1,7 @@
 package git_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -62,18 +63,20 @@ func TestBrowse_OpensEveryListedName(t *testing.T) {
 func TestBrowse_FindsTheReadmeWithinTheCommit(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, objstore.Config{})
+	longest := ".." + strings.Repeat("/", 4096-len("..lib/guide.md")) + "lib/guide.md"
 	f.commit("main", "", "Start", files{
 		"120000|.github/README.md": "../chain/README.md", "120000|chain/README.md": "../lib/guide.md",
 		"lib/guide.md": "# Guide", "120000|loop/README.md": "README.md", "120000|up/README.md": "../../config",
 		"120000|absolute/README.md": "/../lib/guide.md", "120000|directory/README.md": "..",
+		"120000|longest/README.md": longest, "120000|too-long/README.md": longest + "x",
 	})
 	b := f.publish()
 
-	for _, path := range []string{"", "chain"} {
+	for _, path := range []string{"", "chain", "longest"} {
 		require.Equal(t, "lib/guide.md", b.contents("", path).Readme, path)
 		require.Equal(t, "# Guide", b.contents("", path).Text, path)
 	}
-	for _, path := range []string{"loop", "up", "absolute", "directory"} {
+	for _, path := range []string{"loop", "up", "absolute", "directory", "too-long"} {
 		require.Empty(t, b.contents("", path).Text, path)
 	}
 }

@@ -3,12 +3,14 @@ package git_test
 import (
 	"context"
 	"io"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
@@ -68,4 +70,17 @@ func TestImport_ReplacesOnlyItsOwnHistory(t *testing.T) {
 	require.Contains(t, send(1), "someone has pushed")
 	require.Len(t, f.collect(), 2)
 	require.Contains(t, f.local.Git("ls-remote", r.url), pushed)
+}
+
+func TestImport_LimitsTheNumberOfRefs(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, objstore.Config{})
+	source := nostrtest.PubKey("source")
+	header := &importerv1.RepositoryHeader{Community: 1, Name: "site", SourceKey: source[:], Refs: map[string]string{}}
+	for i := range gitrepo.MaxRefs + 1 {
+		header.Refs["refs/heads/"+strconv.Itoa(i)] = strings.Repeat("a", 40)
+	}
+	stream := &importStream{t: t, requests: []*importerv1.ImportRepositoryRequest{{Header: header}}}
+	require.NoError(t, (&git.Importer{Server: f.start().Server}).ImportRepository(stream))
+	require.Contains(t, stream.rejection, gitrepo.ErrTooManyRefs.Error())
 }

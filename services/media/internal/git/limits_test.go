@@ -146,3 +146,21 @@ func TestPush_FailsIfItsReservationWasCollected(t *testing.T) {
 	require.Empty(t, f.local.Git("ls-remote", r.url))
 	f.local.Git("push", r.url, "main")
 }
+
+func TestPush_LimitsTheNumberOfPacks(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, objstore.Config{})
+	r := f.start()
+	f.local.Commit("main", "", 1)
+	// The packs have no objects, so they must appear after the push has been validated.
+	addPacks := func(n int) {
+		f.exec(`DELETE FROM media.packs`)
+		f.store.beforeNextPut(func() {
+			f.exec(`INSERT INTO media.packs SELECT 1, 'site', n, 0, sha256(''), 0 FROM generate_series(1, $1::int) AS n`, n)
+		})
+	}
+	addPacks(1000)
+	f.local.Fails("too many recent pushes", "push", r.url, "main")
+	addPacks(999)
+	f.local.Git("push", r.url, "main")
+}

@@ -1,6 +1,7 @@
 package git_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -87,6 +88,7 @@ func TestMerge_Refuses(t *testing.T) {
 		`conflict ("list.txt")`: func(f *fixture, base, _ string) {
 			f.commit("main", base, "Disagree", files{"list.txt": "1\nb\nc\nd\ne\n", ".gitattributes": "* merge=union\n"})
 		},
+		"branch not found": func(f *fixture, _, _ string) { f.local.Git("branch", "-D", "fix") },
 		"no common ancestor": func(f *fixture, _, _ string) {
 			f.commit("main", "", "Unrelated", files{"other": "x"})
 		},
@@ -128,4 +130,20 @@ func TestMerge_RequiresTheScopeToRead(t *testing.T) {
 	}
 	require.ErrorContains(t, merge(api.ScopeReposWrite), "lacks the scope "+api.ScopeReposRead)
 	require.NoError(t, merge(api.ScopeReposWrite, api.ScopeReposRead))
+}
+
+func TestMerge_NamesTenConflicts(t *testing.T) {
+	t.Parallel()
+	f, base, fix := branched(t)
+	ours := files{}
+	theirs := files{}
+	for _, name := range strings.Split("abcdefghijk", "") {
+		ours[name] = "ours"
+		theirs[name] = "theirs"
+	}
+	f.commit("fix", fix, "Add", theirs)
+	review := f.publish().review()
+	f.commit("main", base, "Add", ours)
+	_, err := f.publish().merge(review)
+	require.ErrorContains(t, err, `"i", "j", and more)`)
 }

@@ -80,3 +80,19 @@ func TestTiers_FitTheLimitAndLeaveSlotsForOthers(t *testing.T) {
 		require.EqualValues(t, shared, used.Load())
 	})
 }
+
+func TestTempFile_CountsAgainstTheCache(t *testing.T) {
+	file, err := newCache(t, Limits{Disk: 8}).NewTempFile(1)
+	require.NoError(t, err)
+	defer file.Close()
+	_, err = file.Write([]byte("half"))
+	require.NoError(t, err)
+	_, err = file.Write([]byte("x"))
+	require.ErrorContains(t, err, "cache is full")
+}
+
+func TestRun_ReservesSpaceForItsPack(t *testing.T) {
+	d := &Dir{cache: newCache(t, Limits{Disk: 8}), community: 1, path: t.TempDir()}
+	_, err := d.run(t.Context(), command{args: []string{"version"}, maxFileSize: 5})
+	require.ErrorContains(t, err, "cache is full")
+}

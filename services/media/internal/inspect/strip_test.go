@@ -149,6 +149,11 @@ func TestStrip_FailsInsteadOfDamagingOrLeaking(t *testing.T) {
 		{"other than DNG", newBoxFile("crx ", "PIXELS")},
 		{"other than DNG", newTIFF("PIXELS", 0, [3]int{tagPhotometric, 1, 32803})},
 		{"obsolete JPEG", newTIFF("PIXELS", 0, [3]int{tagCompression, 1, 6})},
+		{"obsolete JPEG", newTIFF("PIXELS", 0, [3]int{tagJPEGQTables, 1, 8})},
+		{"too many blocks", "\xff\xd8" + strings.Repeat("\xff\xfe\x00\x02", maxBlocks) + "\xff\xda\x00\x02PIXELS"},
+		// Two tiles each claim the rest of the file.
+		{"overlap", newTIFF(strings.Repeat("\xff\xd8\xff\xda\x00\x02", 2)+words(14, 15, 999, 999), 0,
+			[3]int{tagCompression, 1, 7}, [3]int{tagTileOffsets, 2, 20}, [3]int{tagTileSizes, 2, 28})},
 		{"no image data", "\xff\xd8\xff\xfe\x00\x08SECRET\xff\xd9"},
 	} {
 		_, err := detectAndStrip(t, test.data)

@@ -156,6 +156,8 @@ func TestList_PagesThroughOwnUploads(t *testing.T) {
 		}
 		require.Equal(t, want, sizes, query)
 	}
+	f.do(alice.request("GET /list/alice", blossom.List, blossom.Hash{}, nil)).fails(400, "64 lowercase hex digits")
+	list(alice, "cursor=x").fails(400, "cursor: ")
 	list(alice, "limit=-1").fails(400, "limit")
 	list(alice, "cursor="+hashOf("other key").String()).fails(400, "cursor")
 	list(f.user(closedHost, "bob"), "").fails(403, "your own")

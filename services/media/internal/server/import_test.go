@@ -56,6 +56,8 @@ func TestImport_StoresOnlyWhatItAccepts(t *testing.T) {
 	alice := key("alice")
 	large := strings.Repeat("x", 1025)
 	program := "\x7fELF" + strings.Repeat("\x00", 100)
+	bomb := "GIF89a\xff\xff\xff\xff\x00\x00\x00"
+	require.Contains(t, send(bomb, bomb, alice), "the image is too large")
 	require.Contains(t, send("data", "forged", alice), "does not match")
 	require.Contains(t, send(large, large, alice), "1.0 KiB")
 	require.Contains(t, send(program, program, alice), "not allowed")

@@ -1,15 +1,22 @@
 package server
 
 import (
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
+	"github.com/apiary-relay/apiary/services/media/internal/spool"
 )
 
 func acquireSlot(t *testing.T, s *uploadSlots, community tenant.ID, ip, key byte) *slot {
@@ -101,4 +108,27 @@ func TestSlot_FewAddressesCannotTakeACommunitysSpool(t *testing.T) {
 	hoard(s, 1, []byte{1, 2, 3, 4, 5, 6, 7, 8}, 64)
 	_, err := acquireSlot(t, s, 1, 100, 100).Write(make([]byte, 8))
 	require.NoError(t, err)
+}
+
+// stalledUpload is a response whose read deadline applies to conn.
+type stalledUpload struct {
+	http.ResponseWriter
+	conn net.Conn
+}
+
+func (w stalledUpload) SetReadDeadline(deadline time.Time) error {
+	return w.conn.SetReadDeadline(deadline)
+}
+
+func TestReceiveBody_EndsAStalledUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		uploads, err := spool.New(t.TempDir(), 1<<20)
+		require.NoError(t, err)
+		s := &server{Deps: Deps{Spool: uploads}, cfg: Config{MaxBlobSize: 1 << 10}}
+		conn, _ := net.Pipe()
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/upload", conn)
+		sl := acquireSlot(t, newUploadSlots(nil, 128, 1<<20, 0), 1, 1, 1)
+		_, err = s.receiveBody(stalledUpload{httptest.NewRecorder(), conn}, r, sl)
+		require.Equal(t, errcode.UploadTooSlow, fault.CodeOf(err))
+	})
 }

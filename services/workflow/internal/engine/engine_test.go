@@ -328,3 +328,13 @@ func TestAdvance_LimitsCrashesAndTime(t *testing.T) {
 	}
 	require.Len(t, f.messages, 1)
 }
+
+func TestSendMessage_DoesNotCompleteIfIngestRefusesIt(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.verdict = fault.Restricted
+	r := f.finish(f.trigger(f.create(onWebhook, postStep)))
+	require.Len(t, f.messages, 1)
+	require.Equal(t, api.StatusFailed, r.status)
+	require.Contains(t, column[string](f, `SELECT r::text FROM workflow.runs r`)[0], "event_rejected")
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/model/workflow"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 )
 
 // hookServer stands in for the /hooks route of the workflow that target refers to.
@@ -54,4 +55,13 @@ func TestStartHook_LimitsChainAcrossCommunities(t *testing.T) {
 	pong = f.create(onWebhook, f.hookServer(&ping))
 	f.trigger(ping)
 	require.Equal(t, origin.MaxDepth, f.finishAll())
+}
+
+func TestStartHook_RejectsAMalformedChain(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	hook := f.create(onWebhook, "{id: a, action: delay, duration: 1}")
+	hook.Chain = "?"
+	_, err := f.StartHook(t.Context(), hook)
+	require.Equal(t, fault.Invalid, fault.ReasonOf(err))
 }

@@ -35,3 +35,10 @@ VALUES ($1, $2, false, 'Olga'), ($1, $3, false, 'Hidden')`, hook.Community, owne
 	require.Len(t, f.messages, 1)
 	require.Regexp(t, `^Olga, npub1\w+, no key$`, f.messages[0].GetContent())
 }
+
+func TestFindMentions_PromptsNobodyWhomTheTextOmits(t *testing.T) {
+	t.Parallel()
+	mentions, prompts := findMentions("@Adam", "@Ada{{trigger.text}}", map[string][]string{"Ada": {"a"}})
+	require.Empty(t, mentions)
+	require.Empty(t, prompts)
+}

@@ -188,3 +188,11 @@ func TestSuspend_RequiresChannelAdmin(t *testing.T) {
 	f.exec(`UPDATE ingest.channel_members SET role = 'member'`)
 	require.Equal(t, fault.Restricted, fault.ReasonOf(f.open(hook, owner).Suspend(t.Context(), false)))
 }
+
+func TestDeleteSecret_RejectsBadNames(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	h := f.open(f.createWithSecret("https://a.test", "https://a.test"), owner)
+	require.Equal(t, fault.Invalid, fault.ReasonOf(h.DeleteSecret(t.Context(), "not a name")))
+	require.ErrorContains(t, h.DeleteSecret(t.Context(), "OTHER"), "secret not found")
+}

@@ -190,3 +190,11 @@ func TestParse_DecodesOtherEncodings(t *testing.T) {
 		require.Equal(t, tt.want, m.Text)
 	}
 }
+
+func TestParse_ListsTenCommits(t *testing.T) {
+	body := `{"sender":{"login":"kim"},"commits":[` + strings.Repeat(`{"message":"listed"},`, maxListedCommits) + `{}]}`
+	m, err := Parse([]byte(body), "", "push")
+	require.NoError(t, err)
+	require.Equal(t, maxListedCommits, strings.Count(m.Text, "listed"))
+	require.Contains(t, m.Text, "- and 1 more")
+}

@@ -328,3 +328,17 @@ func FuzzReadUpdates(f *testing.F) {
 		}
 	})
 }
+
+func TestToolCall_MasksAnUpdateAndReportsARefusal(t *testing.T) {
+	t.Parallel()
+	data, err := json.Marshal(map[string]string{"toolCallId": "1", "title": testSecret, "rawInput": testSecret})
+	require.NoError(t, err)
+	var update acp.ToolCallUpdate
+	require.NoError(t, json.Unmarshal(data, &update))
+	var c toolCall
+	c.patch(update, mask.Secrets{}.With(testSecret))
+	require.Equal(t, []string{"***", `"***"`}, []string{c.title, c.arguments})
+
+	c.refusal = "the owner said no"
+	require.Equal(t, api.TurnStep{Title: "***", Status: api.StepFailed, Output: "Not allowed: " + c.refusal}, c.step(nil))
+}

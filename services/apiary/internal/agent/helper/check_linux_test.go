@@ -42,3 +42,12 @@ func TestCheckFirewall_AcceptsOnlyTheNode(t *testing.T) {
 	require.Len(t, faults, 1)
 	require.Contains(t, faults[0], "Kubernetes API at "+server)
 }
+
+func TestPrepare_RefusesAContainerThatIsNotSafe(t *testing.T) {
+	t.Parallel()
+	s := &server{}
+	_, err := s.prepare(t.Context(), Setup{Root: t.TempDir(), Isolation: &Isolation{OwnKernel: true, MemoryBytes: 1}})
+	require.ErrorContains(t, err, "the container is not safe")
+	require.ErrorContains(t, err, "Its memory is not limited")
+	require.Nil(t, s.files)
+}

@@ -160,3 +160,30 @@ func TestCheckServerName_RequiresTLSOnlyOnThePortOfHTTPS(t *testing.T) {
 		require.ErrorIs(t, err, want, address)
 	}
 }
+
+func TestProxy_LimitsTheSizeOfAToolCall(t *testing.T) {
+	t.Parallel()
+	p := startRelay(t, func(_ http.ResponseWriter, r *http.Request) { io.Copy(io.Discard, r.Body) })
+	largest := strings.Repeat(" ", api.CallMCP.MaxBody)
+	require.Equal(t, http.StatusOK, post(p, api.CallMCP.Path(), p.secret, largest).Code)
+	require.Equal(t, http.StatusRequestEntityTooLarge, post(p, api.CallMCP.Path(), p.secret, largest+" ").Code)
+}
+
+func TestProxy_LimitsRequestsInProgress(t *testing.T) {
+	t.Parallel()
+	for name, fill := range map[string]func(*Proxy) bool{
+		"all":   func(p *Proxy) bool { return p.requests.TryAcquire(maxRequests) },
+		"model": func(p *Proxy) bool { return p.modelCalls.TryAcquire(maxModelCalls) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newTestProxy(t, "OPENAI_API_KEY=real-key")
+				require.True(t, fill(p))
+				ctx, giveUp := context.WithTimeout(t.Context(), time.Hour)
+				defer giveUp()
+				p.ctx = ctx
+				require.PanicsWithValue(t, http.ErrAbortHandler, func() { post(p, "/openai/responses", p.secret, "") })
+			})
+		})
+	}
+}

@@ -84,3 +84,9 @@ func TestBucket_KeepsOnlyCompleteAndRecentArchives(t *testing.T) {
 	require.Equal(t, newest, string(content))
 	require.EqualValues(t, len(newest), size)
 }
+
+func TestBackup_RequiresEncryption(t *testing.T) {
+	t.Parallel()
+	_, err := new(Backup).recipients()
+	require.ErrorContains(t, err, "archives are always encrypted")
+}

@@ -75,4 +75,6 @@ func TestMarker_DetectsAReplacedStore(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, marker.Check(t.Context(), w.DB, w.Store, w.Location))
 	require.ErrorContains(t, marker.Check(t.Context(), w.DB, objstore.Dir(t.TempDir()), w.Location), "lacks the object")
+	require.ErrorContains(t, marker.Check(t.Context(), w.DB, objstore.Dir(t.TempDir()), "a bucket"),
+		"the relay keeps its files in the volume")
 }
