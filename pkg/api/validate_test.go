@@ -119,3 +119,21 @@ func TestPreferences_LimitsLevelsAcrossChanges(t *testing.T) {
 	}
 	require.ErrorContains(t, mute("another"), "reset one first")
 }
+
+func TestValidate_RefusesMalformedValues(t *testing.T) {
+	for name, tt := range map[string]struct {
+		invalid input
+		want    string
+	}{
+		"agent's name":    {&api.AgentSettings{Name: "Helper "}, "must not start or end with a space"},
+		"channel members": {&api.ChannelMemberQuery{Channel: "a b"}, "channel"},
+		"groups":          {&api.GroupQuery{Channel: "a b"}, "channel"},
+		"unread counts":   {&api.UnreadQuery{Channels: []string{"a b"}}, "channel"},
+		"turns":           {&api.TurnQuery{Channel: "a b"}, "channel"},
+		"file export":     {&api.FileExportQuery{Offset: -1}, "offset must not be negative"},
+		"icon":            {&api.Settings{Icon: new("data:image/png,\n")}, "icon must be"},
+		"runs":            {&api.RunQuery{Before: time.Unix(1, 0)}, "must be given together"},
+	} {
+		t.Run(name, func(t *testing.T) { require.ErrorContains(t, tt.invalid.Validate(), tt.want) })
+	}
+}

@@ -1,6 +1,8 @@
 package ingest_test
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
 
 func TestPublishAsRelay_AuthorizesAndDeduplicates(t *testing.T) {
@@ -54,4 +57,26 @@ func TestPublishAsRelay_AuthorizesAndDeduplicates(t *testing.T) {
 	require.Equal(t, id, publish(fault.Duplicate, nostr.KindChat, "alice"))
 	command(nostr.KindDeleteEvent, nostrtest.Tag("e", nostr.ID(id).String()))
 	publish(fault.Blocked, nostr.KindChat, "alice") // a retry must not restore a deleted message
+
+	large := &ingestv1.RelayDraft{Kind: uint32(nostr.KindWorkflowTriggered), CreatedAt: 1000}
+	large.Tags = []*ingestv1.OverlayTag{
+		{Values: []string{"h", "ops"}}, {Values: []string{"padding", strings.Repeat("a", 900<<10)}},
+	}
+	resp, err := r.relay.PublishAsRelay(t.Context(),
+		&ingestv1.PublishAsRelayRequest{Community: int64(community), Drafts: []*ingestv1.RelayDraft{large}})
+	require.NoError(t, err)
+	require.Contains(t, resp.GetResults()[0].GetMessage(), "event is too large")
+
+	command(nostr.KindEditMetadata, nostrtest.Tag("archived", "true"))
+	publish(policy.ChannelArchived.Reason, nostr.KindWorkflowTriggered, "", "run", "late")
+
+	const maxDrafts = 64
+	many := &ingestv1.PublishAsRelayRequest{
+		Community: int64(community), Drafts: slices.Repeat([]*ingestv1.RelayDraft{{}}, maxDrafts),
+	}
+	_, err = r.relay.PublishAsRelay(t.Context(), many)
+	require.NoError(t, err)
+	many.Drafts = append(many.Drafts, &ingestv1.RelayDraft{})
+	_, err = r.relay.PublishAsRelay(t.Context(), many)
+	require.ErrorContains(t, err, "at most 64 drafts")
 }

@@ -14,6 +14,7 @@ func TestParse_ConfinesSecretsToWebhookRequests(t *testing.T) {
 		`action: send_dm, to: "{{secrets.KEY}}", text: x`:                                "only call_webhook",
 		`action: request_approval, from: any, message: "{{secrets.KEY}}"`:                "only call_webhook",
 		`action: call_webhook, url: "https://a.test/{{secrets.KEY | truncate(1)}}"`:      "cannot have a filter",
+		`action: call_webhook, url: "https://a.test/{{secrets.A-B}}"`:                    "a secret's name must be",
 		`action: call_webhook, url: "https://a.test", if: "secrets_KEY == 'guess'"`:      "secrets_KEY",
 		`action: call_webhook, url: "https://a.test", headers: {Apiary-Chain: "forged"}`: "reserved",
 	} {

@@ -7,14 +7,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/declaration"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -54,6 +59,7 @@ func TestArchiveCommunity_RejectsWritesUntilUnarchived(t *testing.T) {
 		c, err = f.Communities.UnarchiveCommunity(t.Context(), f.Community, &owner)
 		require.NoError(t, err)
 		require.Nil(t, c.Archived)
+		require.Equal(t, version+1, f.ACLVersion(f.Community))
 	}
 	f.MustAccept(f.ValidatedEvent("alice", nostrtest.Content("back")))
 
@@ -91,4 +97,37 @@ func TestArchiveCommunity_WaitsForBatchesInFlight(t *testing.T) {
 	require.NoError(t, group.Wait())
 	require.Equal(t, stored, f.Count(`SELECT count(*) FROM ingest.events`))
 	require.EqualValues(t, stored, accepted.Load())
+}
+
+func TestApplyDeclaration_LeavesASealedCommunityAlone(t *testing.T) {
+	f := storetest.New(t)
+	f.Seal(f.Community)
+	s := &declaration.Server{DB: f.Events, Communities: f.Communities}
+	entry := api.DeclaredCommunity{Host: "one.example", Owner: hexKey("owner")}
+	out, err := api.ApplyDeclaration.Call(t.Context(), storetest.Client(t, httpapi.Caller{Operator: true}, s.Handle),
+		api.Declaration{Source: "test", Communities: []api.DeclaredCommunity{entry}})
+	require.NoError(t, err)
+	require.Contains(t, out.Communities[0].Conflict, "read-only until its move is finished")
+}
+
+func TestExplain_TellsTheOperatorWhy(t *testing.T) {
+	for err, want := range map[error]string{
+		communities.ErrNoOwner:          "has no owner",
+		communities.ErrHeld:             "the operator must end it first",
+		communities.ErrMoved:            "this copy can only be deleted",
+		communities.ErrDeletionConflict: "request_id does not match",
+		communities.ErrPrimaryHost:      communities.ErrPrimaryHost.Error(),
+		membership.ErrBanned:            "lift the ban first",
+	} {
+		assert.Contains(t, fault.Message(communities.Explain(err)), want)
+	}
+}
+
+func TestResolve_RefusesMalformedReferences(t *testing.T) {
+	for want, ref := range map[string]api.CommunityRef{
+		"malformed community id": {CommunityID: "junk"}, "malformed host": {Host: "a b"}, "is required": {},
+	} {
+		_, err := communities.New(nil, 0).Resolve(t.Context(), ref)
+		assert.ErrorContains(t, err, want)
+	}
 }

@@ -170,14 +170,16 @@ func importWorkflows(t *testing.T, f importFixture) {
 	require.Equal(t, 1, f.rows("workflow.definitions", "NOT enabled"))
 }
 
-func importAgents(_ *testing.T, f importFixture) {
+func importAgents(t *testing.T, f importFixture) {
 	owned := func(agent, owner string) *importerv1.Record {
 		r := newRecord(importerv1.RecordType_RECORD_TYPE_AGENT, hexKey(agent))
 		r.User = storetest.Key(owner)
 		return r
 	}
 	f.MustSend("ben", nostr.KindRevokeAgent, "", storetest.P("leaked"))
+	version := f.ACLVersion(f.Community)
 	f.mustApply(owned("bot", "ben"))
+	require.Greater(t, f.ACLVersion(f.Community), version)
 	f.mustReject("another owner here", owned("bot", "ann"))
 	f.mustReject("malformed", owned("ann", "ann"))
 	f.mustReject("revoked here", owned("leaked", "ben"))

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -165,7 +166,9 @@ func TestTakeover_IsOffByDefaultAndNeedsTwoPeople(t *testing.T) {
 	require.Equal(t, keytransfer.Pending, f.takeOver("second", "bob", "admin"), "the reader has not agreed")
 	require.False(t, f.post("admin", dm).Accepted())
 
+	version := f.ACLVersion(f.Community)
 	require.Zero(t, f.takeOver("admin", "bob", "admin"))
+	f.requireRecheckOfEverybody(version)
 	require.Zero(t, f.post("admin", dm))
 	require.NotContains(t, f.MemberList(f.Community), hexKey("bob"))
 	notices := f.stored(nostr.KindChat, dm, kind.NoticeTag)
@@ -262,4 +265,18 @@ SELECT community_id, sha256(int4send(n)), approver, successor, mode, recovery_co
 FROM ingest.transfer_approvals, generate_series(2, 200) AS n WHERE community_id = $1`)
 	require.Contains(t, f.replace("admin", "carol", "new").Message, "withdraw some first")
 	require.Equal(t, keytransfer.Pending, f.replace("second", "carol", "new"))
+}
+
+func TestTakeover_IsOnlyOfAPersonAndForAModerator(t *testing.T) {
+	f := newSettledTeam(t)
+	f.Set(`{"allow_takeover":true}`)
+	f.addAuthor("author")
+	assert.Contains(t, f.takeOver("owner", "author", "admin").Message, "cannot be taken over")
+	assert.Contains(t, f.takeOver("owner", "bob", "carol").Message, "only an owner or admin can take over")
+	require.NoError(t, f.Attest(f.Community, "bot", "carol", time.Time{}))
+	f.PutMember(f.Community, "bot", policy.RoleAdmin)
+	assert.Contains(t, f.takeOver("owner", "bob", "bot").Message, "only an owner or admin can take over")
+	require.Equal(t, keytransfer.Pending, f.replace("owner", "carol", "new"))
+	require.Equal(t, transferred("new"), f.replace("admin", "carol", "new"))
+	assert.Contains(t, f.takeOver("owner", "carol", "admin").Message, "replaced")
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -23,6 +24,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
 
@@ -32,6 +34,8 @@ const host = "closed.example"
 type team struct {
 	*storetest.Fixture
 	sent int
+	// published is what the latest command added to the log.
+	published events.Published
 }
 
 func newTeam(t *testing.T) *team {
@@ -48,7 +52,21 @@ func transferred(name string) policy.Verdict { return keytransfer.Transferred(no
 func (f *team) send(author string, k nostr.Kind, opts ...nostrtest.Option) policy.Verdict {
 	f.T.Helper()
 	f.sent++
-	return f.Submit(f.Command(f.Community, author, k, append(opts, nostrtest.Tag("nonce", strconv.Itoa(f.sent)))...))
+	opts = append(opts, nostrtest.Tag("nonce", strconv.Itoa(f.sent)))
+	v, published := f.Execute(f.Command(f.Community, author, k, opts...))
+	f.published = published
+	return v
+}
+
+// requireRecheckOfEverybody checks that the latest command has raised the ACL version, and has not confined the
+// change to some keys.
+func (f *team) requireRecheckOfEverybody(before uint64) {
+	f.T.Helper()
+	require.Greater(f.T, f.ACLVersion(f.Community), before)
+	require.NotNil(f.T, f.published[f.Community])
+	for _, change := range f.published[f.Community].GetAccessChanges() {
+		require.NotZero(f.T, change.GetChannelId(), "only some keys are rechecked")
+	}
 }
 
 func (f *team) must(author string, k nostr.Kind, opts ...nostrtest.Option) policy.Verdict {
@@ -119,7 +137,9 @@ func TestTransfer_MovesAccessToTheNewKey(t *testing.T) {
 	require.Equal(t, keytransfer.Outranked, f.replace("admin", "second", "new"))
 	require.Equal(t, keytransfer.Outranked, f.replace("admin", "owner", "new"))
 
+	version := f.ACLVersion(f.Community)
 	require.Equal(t, transferred("new"), f.replace("owner", "bob", "new"), "the admins are too new to count")
+	f.requireRecheckOfEverybody(version)
 	require.Equal(t, transferred("new"), f.replace("admin", "bob", "new"), "a retry")
 	require.Equal(t, keytransfer.AlreadyReplaced, f.replace("admin", "bob", "other"))
 	require.Len(t, *revoked, 2, "the old key and its agent")
@@ -296,4 +316,32 @@ func TestTransfer_ClaimsImportedAuthors(t *testing.T) {
 	resp, err = register(later)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, resp.GetClaimed())
+}
+
+func TestImportAuthors_RaisesTheACLVersion(t *testing.T) {
+	f := newTeam(t)
+	version := f.ACLVersion(f.Community)
+	server := &importer.ImportServer{Store: f.Events, KeyTransfers: f.KeyTransfers}
+	_, err := server.ImportAuthors(t.Context(), &ingestv1.ImportAuthorsRequest{
+		Community: int64(f.Community), Authors: []*ingestv1.ImportedAuthor{{Pubkey: storetest.Key("author")}},
+	})
+	require.NoError(t, err)
+	require.Greater(t, f.ACLVersion(f.Community), version)
+}
+
+func TestArchiveRequest_RefusesMalformedTransfers(t *testing.T) {
+	successor := nostrtest.Tag("replaced-by", hexKey("new"))
+	transfer := func(mode ...string) nostrtest.Option { return nostrtest.Tag(append([]string{"transfer"}, mode...)...) }
+	for want, opts := range map[string][]nostrtest.Option{
+		"applies only to archive requests": {nostrtest.Kind(nostr.KindIdentityUnarchiveRequest), successor},
+		"with one transfer tag":            {successor, transfer(), transfer("takeover")},
+		"the value unlink or takeover":     {successor, transfer("steal")},
+		"needs a replaced-by tag":          {transfer("takeover")},
+	} {
+		request := []nostrtest.Option{
+			nostrtest.Kind(nostr.KindIdentityArchiveRequest), nostrtest.Tag("-"), storetest.P("bob"),
+		}
+		_, v := storetest.Check(nostrtest.Event(t, "owner", append(request, opts...)...))
+		assert.Contains(t, v.Message, want)
+	}
 }

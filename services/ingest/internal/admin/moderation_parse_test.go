@@ -98,6 +98,12 @@ func TestParse_ModerationCommands(t *testing.T) {
 			[]nostrtest.Option{about, tag("status", "resolved"), tag("action", "timeout")},
 			&moderation.ResolveReport{Report: report, Status: moderation.ReportResolved, Action: moderation.ReportTimeout}, "",
 		},
+		{
+			"resolve with too long a reason", 9044,
+			[]nostrtest.Option{about, tag("reason", strings.Repeat("x", 1025))},
+			nil,
+			"reason must be text of at most 1024 bytes",
+		},
 		{"resolve without report", 9044, []nostrtest.Option{p}, nil, "missing or invalid report tag"},
 		{
 			"invalid status", 9044,

@@ -15,11 +15,13 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/offboarding"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 func TestOffboarding_ProtectsTheOperatorsAndTheRelaysKeys(t *testing.T) {
 	f := newTeam(t)
+	f.OnPublish(func(p events.Published) { f.published = p })
 	m := httpapi.NewMux(httpapi.Config{
 		Service: api.Ingest, Log: slog.New(slog.DiscardHandler), Classify: func(err error) error { return err },
 	})
@@ -37,9 +39,16 @@ func TestOffboarding_ProtectsTheOperatorsAndTheRelaysKeys(t *testing.T) {
 	f.must("owner", nostr.KindBan, storetest.P("eve"))
 	_, err = set("eve")
 	require.ErrorContains(t, err, "operator key is banned")
+	version := f.ACLVersion(f.Community)
 	change, err = set("new")
 	require.NoError(t, err)
 	require.Equal(t, api.OperatorKeyChange{Removed: owner}, change)
+	f.requireRecheckOfEverybody(version)
+
+	f.Exec(`DELETE FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`, storetest.Key("new"))
+	change, err = set("newer")
+	require.NoError(t, err)
+	require.Zero(t, change.Removed, "a key without a role has nothing to hand over")
 
 	ban := func(name string) error {
 		_, err := f.Events.Modify(t.Context(), f.Community, nostr.PubKey{}, func(tx *txn.Tx) error {
@@ -49,4 +58,26 @@ func TestOffboarding_ProtectsTheOperatorsAndTheRelaysKeys(t *testing.T) {
 	}
 	require.ErrorContains(t, ban("relay"), moderation.RelayProtected.Message)
 	require.NoError(t, ban("bob"))
+}
+
+func TestLeave_RevokesTheKeysConnections(t *testing.T) {
+	f := newTeam(t)
+	revocations := f.RecordRevocations()
+	bob := nostrtest.PubKey("bob")
+	version, err := f.Events.Modify(t.Context(), f.Community, bob, func(tx *txn.Tx) error {
+		return offboarding.Leave(t.Context(), tx, "left")
+	})
+	require.NoError(t, err)
+	require.Contains(t, *revocations, txn.Revocation{Community: f.Community, PubKey: &bob, ACLVersion: version})
+}
+
+// A thief may have linked the account, and must not be able to offboard the person by deactivating it.
+func TestFollowAccount_IgnoresTheAccountOfAReplacedKey(t *testing.T) {
+	f := newTeam(t)
+	require.Equal(t, transferred("new"), f.replace("owner", "bob", "new"))
+	_, err := f.Events.Modify(t.Context(), f.Community, nostr.PubKey{}, func(tx *txn.Tx) error {
+		return offboarding.FollowAccount(t.Context(), tx, account.Person{PubKey: nostrtest.PubKey("bob")})
+	})
+	require.NoError(t, err)
+	require.Zero(t, f.Submit(f.ValidatedEvent("new")))
 }

@@ -2,17 +2,20 @@ package chat_test
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 // manages reports whether a user has a power that only an owner has. It changes nothing in the end.
@@ -164,4 +167,24 @@ SELECT community_id, id, sha256('bob'), 'member' FROM ingest.channels`)
 	require.NoError(t, err)
 	require.Equal(t, policy.NotChannelMember, f.Submit(chat("alice", "2")))
 	require.Equal(t, before+1, f.Count(`SELECT acl_version FROM ingest.channels WHERE h = 'private'`))
+}
+
+func TestRemoveFromAll_DefersTheListsThatExceedItsBudget(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	for i := range channel.MaxInlineChannels {
+		f.MustSend("erin", nostr.KindCreateChannel, "room-"+strconv.Itoa(i))
+	}
+	f.AddMembers(policy.MaxInlineMembers-2, "member")
+	_, err := f.Communities.RemoveMember(t.Context(), f.Community, nostrtest.PubKey("erin"))
+	require.NoError(t, err)
+	require.Positive(t, pendingLists(f))
+	require.Less(t, pendingLists(f), channel.MaxInlineChannels)
+}
+
+func TestDeleteOwnerless_RefusesAMissingChannel(t *testing.T) {
+	f := storetest.New(t)
+	_, err := f.Events.Modify(t.Context(), f.Community, nostr.PubKey{}, func(tx *txn.Tx) error {
+		return channel.DeleteOwnerless(t.Context(), tx, "missing")
+	})
+	require.Equal(t, fault.NotFound, fault.ReasonOf(err))
 }

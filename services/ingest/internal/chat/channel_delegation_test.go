@@ -136,3 +136,11 @@ func TestPutUser_BotCannotGrantMemberRole(t *testing.T) {
 	h.mustReject("a bot can add only bots and guests to this channel", "bob", nostr.KindPutUser, storetest.P("carol"))
 	h.mustSend("bob", nostr.KindPutUser, storetest.P("carol"), asRole("bot"))
 }
+
+func TestVanish_AnnouncesThatAgentsHaveLeft(t *testing.T) {
+	h := newAgentFixture(t, "member")
+	h.mustSend("bob", nostr.KindPutUser, storetest.P("bot"))
+	version := h.ACLVersion(h.Community)
+	h.MustSend("bob", nostr.KindVanish, "", nostrtest.Tag("relay", "ALL_RELAYS"))
+	require.Greater(t, h.ACLVersion(h.Community), version)
+}

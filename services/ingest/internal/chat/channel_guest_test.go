@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 // These tests are about guests of the community, who can have any role in a channel.
@@ -53,11 +54,15 @@ func TestNewGuest_AgentsLeaveManyChannels(t *testing.T) {
 		require.True(t, f.Submit(f.Command(f.Community, "bot", nostr.KindJoinRequest, nostrtest.Channel(h))).Accepted())
 	}
 	f.AddMembers(policy.MaxInlineMembers-2, "member")
+	revocations := f.RecordRevocations()
 
 	v, row := f.Execute(f.Command(f.Community, "owner", nostr.KindRelayAddMember,
 		storetest.P("alice"), nostrtest.Tag("role", "guest")))
 	require.Equal(t, policy.Verdict{}, v)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.channel_members WHERE pubkey = $1`, storetest.Key("bot")))
+	require.Contains(t, *revocations, txn.Revocation{
+		Community: f.Community, PubKey: new(nostrtest.PubKey("bot")), ACLVersion: f.ACLVersion(f.Community),
+	})
 	require.Zero(t, f.CountPublished(row, nostr.KindChannelMembers))
 	f.MakeListsDue()
 	require.Positive(t, f.SignLists())

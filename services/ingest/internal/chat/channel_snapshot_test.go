@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 func TestSignSnapshots_CatchesUpAfterKeyIsConfigured(t *testing.T) {
@@ -43,6 +44,7 @@ FROM ingest.channels c, generate_series(1, $1) AS n`, 10_000)
 	require.NoError(t, err)
 	require.Equal(t, channel.MaxMembersListed, stateEvent(h.Fixture, "hall", nostr.KindChannelMembers).Tags.Count("p"))
 	require.Equal(t, channel.MaxAdminsListed, stateEvent(h.Fixture, "hall", nostr.KindChannelAdmins).Tags.Count("p"))
+	require.Len(t, h.ownList("hall", "bob"), 1+channel.MaxAdminsListed+1, "the d tag, the listed admins and Bob")
 	h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "true"),
 		nostrtest.Tag("about", strings.Repeat("x", 4096)))
 	row := h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "false"))
@@ -207,4 +209,21 @@ SELECT c.community_id, c.id, sha256(n::text::bytea), 'member' FROM ingest.channe
 	require.Equal(t, policy.Verdict{}, verdict)
 	require.Len(t, emitted(t, row, nostr.KindMemberAdded), channel.MaxNotified)
 	require.LessOrEqual(t, proto.Size(row[c.Community]), c.Size())
+}
+
+func (h *channelFixture) ownList(id, user string) (tags nostr.Tags) {
+	h.T.Helper()
+	ctx := h.T.Context()
+	require.NoError(h.T, h.Events.Precheck(ctx, h.Community, nostr.PubKey{}, func(r txn.Reader) (err error) {
+		tags, err = channel.OwnList(ctx, r, id, pubKeys(user), true)
+		return err
+	}))
+	return tags
+}
+
+func TestOwnList_IsOnlyForMembers(t *testing.T) {
+	h := newChannelFixture(t, nostrtest.Tag("private"))
+	require.Len(t, h.ownList("hall", "alice"), 2)
+	require.Nil(t, h.ownList("hall", "mallory"))
+	require.Nil(t, h.ownList("missing", "alice"))
 }

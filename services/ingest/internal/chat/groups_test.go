@@ -1,10 +1,13 @@
 package chat_test
 
 import (
+	"crypto/sha256"
 	"maps"
 	"slices"
+	"strconv"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -12,7 +15,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 const (
@@ -157,6 +162,8 @@ func TestGroups_RefuseInvalidChanges(t *testing.T) {
 	}
 	_, err := api.CreateGroup.Call(ctx, admin, api.GroupRequest{Handle: design})
 	require.ErrorContains(t, err, "already exists")
+	_, err = api.DeleteGroup.Call(ctx, admin, api.GroupRef{Handle: "missing"})
+	require.Equal(t, fault.NotFound, fault.ReasonOf(err), "%v", err)
 	staff := api.GroupRequest{Handle: "staff", Claim: "/staff"}
 	_, err = api.CreateGroup.Call(ctx, admin, staff)
 	require.Equal(t, fault.Restricted, fault.ReasonOf(err), "%v", err)
@@ -201,4 +208,24 @@ WHERE community_id = $1`, api.MaxGroupsPerChannel)
 	require.ErrorContains(t, link("last"), "too many links")
 	f.MustSend("lead", nostr.KindEditMetadata, studio, nostrtest.Tag("archived", "true"))
 	require.ErrorContains(t, link(design), "archived")
+}
+
+func TestGroups_SummarizeALargeChange(t *testing.T) {
+	t.Parallel()
+	const maxQueuedKeys = 1000
+	f := newGroupFixture(t)
+	f.link(design)
+	f.AddMembers(maxQueuedKeys+1, "member")
+	var keys [][]byte
+	for n := range maxQueuedKeys + 1 {
+		key := sha256.Sum256([]byte(strconv.Itoa(n + 1)))
+		keys = append(keys, key[:])
+	}
+	records := len(f.AuditRecords())
+	_, err := f.Events.Modify(t.Context(), f.Community, nostr.PubKey{}, func(tx *txn.Tx) error {
+		return groups.Add(t.Context(), tx, design, keys)
+	})
+	require.NoError(t, err)
+	assert.Equal(t, 1, len(f.AuditRecords())-records)
+	assert.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.group_syncs WHERE pubkeys IS NULL`), "everybody is queued")
 }

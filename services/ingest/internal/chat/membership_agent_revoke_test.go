@@ -80,7 +80,9 @@ func TestRevokeAgent_FreesQuota(t *testing.T) {
 func TestRevokeAgent_DoesNotBanProvisionalAgent(t *testing.T) {
 	f := newClosedFixture(t)
 	require.NoError(t, attestProvisionally(f, "victim", "bob"))
+	version := f.ACLVersion(f.Community)
 	revoke(f, "victim", "bob")
+	require.Greater(t, f.ACLVersion(f.Community), version)
 	require.Equal(t, policy.NotMember, f.Submit(f.ValidatedEvent("victim")))
 }
 
@@ -129,4 +131,21 @@ func TestSetProfile_OutgoingWebhooksRequireModerator(t *testing.T) {
 	require.Zero(t, f.Count(allowed))
 	f.MustAccept(f.Command(f.Community, "admin", nostr.KindRelaySetProfile, on))
 	require.Equal(t, 1, f.Count(allowed))
+}
+
+func TestAttest_StoresNoProvisionalOwnerWhoGrantsNothing(t *testing.T) {
+	f := newClosedFixture(t)
+	require.NoError(t, attestProvisionally(f, "carol", "bob"), "a member")
+	f.Set(`{"agents":"refuse"}`)
+	require.NoError(t, attestProvisionally(f, "refused", "bob"))
+	f.Set(`{"agents":"admit","access":"open"}`)
+	require.NoError(t, attestProvisionally(f, "visitor", "bob"))
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.agents`))
+}
+
+func TestAttest_RefusesTheKeyOfACompanyAccount(t *testing.T) {
+	f := newClosedFixture(t)
+	f.Exec(`INSERT INTO ingest.people (community_id, issuer, subject, pubkey) VALUES ($1, 'issuer', 'ann', $2)`,
+		storetest.Key("ann"))
+	require.ErrorIs(t, f.Attest(f.Community, "ann", "bob", time.Time{}), membership.ErrPersonAgent)
 }

@@ -76,6 +76,7 @@ func TestAgentServer_MapsErrors(t *testing.T) {
 		{txn.ErrNoCommunity, fault.Restricted, "not a relay member"},
 		{membership.ErrNotMember, fault.Restricted, "not a relay member"},
 		{membership.ErrOtherOwner, fault.Restricted, "this agent has another owner"},
+		{membership.ErrPersonAgent, fault.Restricted, "a key that is linked to a company account cannot be an agent"},
 		{membership.ErrNestedAgent, fault.Restricted, "an agent cannot own agents"},
 		{membership.ErrTooManyAgents, fault.Restricted, "one owner can have at most 5 agents"},
 		{context.DeadlineExceeded, fault.Timeout, ""},

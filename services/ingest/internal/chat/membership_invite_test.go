@@ -11,15 +11,18 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
+	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 func TestInvite_Lifecycle(t *testing.T) {
@@ -57,6 +60,9 @@ func TestInvite_Lifecycle(t *testing.T) {
 		f.Submit(f.Command(closed, "bob", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", expired))))
 	_, err = claim(closed, "bob", expired)
 	require.ErrorIs(t, err, membership.ErrInviteExpired)
+	bob := storetest.Client(t, httpapi.Caller{Community: closed, PubKey: nostrtest.PubKey("bob")}, f.Members.Handle)
+	_, err = api.ClaimInvite.Call(t.Context(), bob, api.Claim{Code: expired})
+	require.ErrorContains(t, err, string(errcode.InviteExpired))
 	v := f.Submit(f.Command(closed, "bob", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", mint(time.Hour, 0).Code)))
 	require.Equal(t, membership.Welcome, v)
 	require.Len(t, f.MemberList(closed), 4)
@@ -284,4 +290,20 @@ func TestMintInvite_SeesDemotionDuringLockWait(t *testing.T) {
 	f.Exec(`UPDATE ingest.community_members SET role = 'member' WHERE community_id = $1 AND role = 'admin'`)
 	release()
 	require.ErrorIs(t, <-done, membership.ErrNotModerator)
+}
+
+// policy.Authorize refuses a banned key first. The command does not rely on that.
+func TestJoin_RefusesABannedKeyByItself(t *testing.T) {
+	f := newClosedFixture(t)
+	owner := nostrtest.PubKey("owner")
+	invite, err := f.Members.MintInvite(t.Context(), f.Community, owner, policy.RoleMember, time.Hour, 0)
+	require.NoError(t, err)
+	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("eve")))
+	join := f.Command(f.Community, "eve", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", invite.Code))
+	_, err = f.Events.Modify(t.Context(), f.Community, join.Actor(), func(tx *txn.Tx) error {
+		v, err := f.Commands.Execute(t.Context(), tx, join)
+		require.Equal(t, policy.Banned, v)
+		return err
+	})
+	require.NoError(t, err)
 }

@@ -173,7 +173,9 @@ func TestAccounts_FollowTheProvidersSettings(t *testing.T) {
 	_, err = f.signIn("ben", "token")
 	require.ErrorContains(t, err, "provider has changed")
 	require.ErrorIs(t, f.people.RemoveProvider(ctx, f.Community, nostrtest.PubKey("admin")), account.ErrNotOwner)
+	version := f.ACLVersion(f.Community)
 	require.NoError(t, f.people.RemoveProvider(ctx, f.Community, owner))
+	require.Greater(t, f.ACLVersion(f.Community), version)
 }
 
 func TestEscrow_ServesOnlySessionsWithinLimits(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -12,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/oauth"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -136,4 +138,43 @@ func TestCreateToken_ReplacesTokensWhoseChannelsAreDeleted(t *testing.T) {
 	f.EmptyTrash()
 	issue(t, f, "owner")
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.credentials`))
+}
+
+// A session can attest any key, and that must give it no power over the key's credentials.
+func TestKeepDelegation_RevokesNothingOfAnotherUser(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	ctx := t.Context()
+	f.PutMember(f.Community, "bob", policy.RoleMember)
+	verify := issue(t, f, "bob")
+	bob := nostrtest.PubKey("bob")
+	caller := f.Caller("mallory")
+	_, err := f.Events.Modify(ctx, f.Community, caller.PubKey, func(tx *txn.Tx) error {
+		session, err := credential.StartSession(ctx, tx,
+			credential.Session{Issuer: caller.PubKey, SignInAge: new(time.Second)})
+		require.NoError(t, err)
+		caller.Session = session.ID
+		return credential.RecordAgent(ctx, tx, session.ID, bob)
+	})
+	require.NoError(t, err)
+	mallory := storetest.Client(t, caller, f.Credentials.Handle)
+	_, err = api.KeepDelegation.Call(ctx, mallory, api.DelegationRef{Type: "agent", ID: bob.String()})
+	require.NoError(t, err)
+	_, err = verify()
+	require.NoError(t, err)
+}
+
+func TestCredentials_RefuseWhatDoesNotExist(t *testing.T) {
+	f := storetest.New(t)
+	ctx := t.Context()
+	logins := &oauth.Server{DB: f.Events, Credentials: f.Credentials}
+	owner := storetest.Client(t, f.Caller("owner"), f.Credentials.Handle, logins.Handle)
+	_, err := api.EndSession.Call(ctx, owner, api.Empty{})
+	assert.ErrorContains(t, err, "requires a session")
+	_, err = api.GetLogin.Call(ctx, owner, api.LoginRef{Code: "AAAA-AAAA"})
+	assert.Equal(t, fault.NotFound, fault.ReasonOf(err))
+	assert.NoError(t, f.Events.Precheck(ctx, f.Community, nostr.PubKey{}, func(r txn.Reader) error {
+		keeps, err := credential.KeepsSources(ctx, r, "no such turn")
+		assert.False(t, keeps)
+		return err
+	}))
 }

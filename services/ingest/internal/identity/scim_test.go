@@ -7,9 +7,11 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -20,7 +22,18 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-func TestSCIM_EnforcesItsRules(t *testing.T) {
+type response = *httptest.ResponseRecorder
+
+// directory is a community with the SCIM user hireID and the empty SCIM group staffID.
+type directory struct {
+	*storetest.Fixture
+	server *scim.Server
+}
+
+const addHire = `{"op":"add","path":"members","value":[{"value":"` + hireID + `"}]}`
+
+func newDirectory(t *testing.T) directory {
+	t.Helper()
 	f := storetest.New(t).WithKey()
 	s := &scim.Server{
 		DB: f.Events, Accounts: account.New(f.Events, nil), Groups: f.Groups,
@@ -29,40 +42,45 @@ func TestSCIM_EnforcesItsRules(t *testing.T) {
 	s.Handle(httpapi.NewMux(httpapi.Config{
 		Service: api.Ingest, Log: slog.New(slog.DiscardHandler), Classify: func(err error) error { return err },
 	}))
-	type response = *httptest.ResponseRecorder
-	send := func(method, path, body string) response {
-		w := httptest.NewRecorder()
-		s.ServeHTTP(w, httptest.NewRequestWithContext(httpapi.WithCaller(t.Context(), f.Caller("owner")), method,
-			api.SCIMPath+path, strings.NewReader(body)))
-		return w
-	}
-	patch := func(operations ...string) response {
-		return send(http.MethodPatch, "/Groups/"+staffID,
-			`{"schemas":["urn:ietf:params:scim:api:messages:2.0:PatchOp"],"Operations":[`+strings.Join(operations, ",")+`]}`)
-	}
-	rename := func(n int) response {
-		return patch(`{"op":"replace","path":"displayName","value":"` + strings.Repeat("a", n) + `"}`)
-	}
 	f.Exec(`INSERT INTO ingest.groups (community_id, handle, name, source, scim_id)
 VALUES ($1, 'staff', 'Staff', 'scim', $2)`, staffID)
 	f.Exec(`INSERT INTO ingest.people (community_id, user_name, scim_id) VALUES ($1, 'hire', $2)`, hireID)
-	const add = `{"op":"add","path":"members","value":[{"value":"` + hireID + `"}]}`
+	return directory{f, s}
+}
+
+func (f directory) send(method, path, body string) response {
+	w := httptest.NewRecorder()
+	ctx := httpapi.WithCaller(f.T.Context(), f.Caller("owner"))
+	f.server.ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, api.SCIMPath+path, strings.NewReader(body)))
+	return w
+}
+
+func (f directory) patch(operations ...string) response {
+	return f.send(http.MethodPatch, "/Groups/"+staffID,
+		`{"schemas":["urn:ietf:params:scim:api:messages:2.0:PatchOp"],"Operations":[`+strings.Join(operations, ",")+`]}`)
+}
+
+func TestSCIM_EnforcesItsRules(t *testing.T) {
+	f := newDirectory(t)
+	rename := func(n int) response {
+		return f.patch(`{"op":"replace","path":"displayName","value":"` + strings.Repeat("a", n) + `"}`)
+	}
 
 	for want, tc := range map[string]struct {
 		limit int
 		send  func(n int) response
 	}{
 		"at most 256 bytes":   {api.MaxGroupNameBytes, rename},
-		"too many operations": {1000, func(n int) response { return patch(slices.Repeat([]string{add}, n)...) }},
+		"too many operations": {1000, func(n int) response { return f.patch(slices.Repeat([]string{addHire}, n)...) }},
 		"too many attributes": {100, func(n int) response {
-			return send(http.MethodGet, "/Users?attributes="+strings.Repeat("id,", n), "")
+			return f.send(http.MethodGet, "/Users?attributes="+strings.Repeat("id,", n), "")
 		}},
 		"only filters such as": {512 - len(`userName eq ""`), func(n int) response {
-			return send(http.MethodGet, "/Users?filter="+url.QueryEscape(`userName eq "`+strings.Repeat("a", n)+`"`), "")
+			return f.send(http.MethodGet, "/Users?filter="+url.QueryEscape(`userName eq "`+strings.Repeat("a", n)+`"`), "")
 		}},
 		"too many members": {api.MaxGroupMembers, func(n int) response {
 			members := strings.Repeat(`,{"value":"`+hireID+`"}`, n)[1:]
-			return send(http.MethodPut, "/Groups/"+staffID,
+			return f.send(http.MethodPut, "/Groups/"+staffID,
 				`{"schemas":["urn:ietf:params:scim:schemas:core:2.0:Group"],"displayName":"Staff","members":[`+members+`]}`)
 		}},
 	} {
@@ -75,18 +93,82 @@ VALUES ($1, 'staff', 'Staff', 'scim', $2)`, staffID)
 		`{"op":"remove","path":"members"}`,
 		`{"op":"replace","path":"members","value":[]}`,
 	} {
-		patch(add)
+		f.patch(addHire)
 		require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.scim_members`))
-		body := patch(operation).Body
+		body := f.patch(operation).Body
 		require.Zero(t, f.Count(`SELECT count(*) FROM ingest.scim_members`), "%s: %s", operation, body)
 	}
 
 	// The owner loses the role while a change waits for the lock.
 	release := f.HoldLock(f.Community)
 	done := make(chan response, 1)
-	go func() { done <- patch(add) }()
+	go func() { done <- f.patch(addHire) }()
 	f.AwaitWaiters(1)
 	f.Exec(`UPDATE ingest.community_members SET role = 'admin' WHERE community_id = $1`)
 	release()
 	require.Contains(t, (<-done).Body.String(), "only an owner")
+}
+
+func TestSCIM_LimitsTheMembersThatPatchesAdd(t *testing.T) {
+	f := newDirectory(t)
+	const setCount = `UPDATE ingest.groups SET scim_count = $2 WHERE community_id = $1`
+	f.Exec(setCount, api.MaxGroupMembers)
+	require.Contains(t, f.patch(addHire).Body.String(), "too many members")
+	f.Exec(setCount, api.MaxGroupMembers-1)
+	require.Equal(t, http.StatusNoContent, f.patch(addHire).Code)
+}
+
+func TestSCIM_LimitsTheMembersInAPage(t *testing.T) {
+	f := newDirectory(t)
+	// 97 groups of 310 have just over three times api.MaxGroupMembers. Checking their foreign keys would be slow.
+	_, err := f.Admin.Exec(t.Context(), `
+SET LOCAL session_replication_role = replica;
+INSERT INTO ingest.people (community_id, user_name, scim_id)
+SELECT id, n, gen_random_uuid() FROM ingest.communities, generate_series(2, 310) AS n;
+INSERT INTO ingest.groups (community_id, handle, name, source, scim_id)
+SELECT id, 'g' || n, n, 'scim', gen_random_uuid() FROM ingest.communities, generate_series(2, 97) AS n;
+INSERT INTO ingest.scim_members SELECT p.community_id, g.handle, p.id FROM ingest.groups g, ingest.people p`)
+	require.NoError(t, err)
+	require.Contains(t, f.send(http.MethodGet, "/Groups", "").Body.String(), "too many members in one page")
+	require.Equal(t, http.StatusOK, f.send(http.MethodGet, "/Groups?excludedAttributes=members", "").Code)
+}
+
+func TestSCIM_LimitsUsers(t *testing.T) {
+	f := newDirectory(t)
+	_, err := f.Admin.Exec(t.Context(), `
+SET LOCAL session_replication_role = replica;
+INSERT INTO ingest.people (community_id)
+SELECT id FROM ingest.communities, generate_series(3, `+strconv.Itoa(scim.MaxUsers)+`)`)
+	require.NoError(t, err)
+	create := func(name string) response {
+		return f.send(http.MethodPost, "/Users",
+			`{"schemas":["urn:ietf:params:scim:schemas:core:2.0:User"],"userName":"`+name+`","externalId":"`+name+`"}`)
+	}
+	require.Equal(t, http.StatusCreated, create("last").Code)
+	require.Contains(t, create("extra").Body.String(), "too many users")
+}
+
+func TestSCIM_RefusesMalformedRequests(t *testing.T) {
+	f := newDirectory(t)
+	filter := func(path, text string) response {
+		return f.send(http.MethodGet, path+"?filter="+url.QueryEscape(text), "")
+	}
+	rename := func(name string) response {
+		return f.patch(`{"op":"replace","path":"displayName","value":"` + name + `"}`)
+	}
+	for name, tc := range map[string]struct {
+		got  response
+		want string
+	}{
+		"unknown user attribute": {filter("/Users", `displayName eq "a"`), "invalidFilter"},
+		"filter at the root":     {filter("/", `id eq "a"`), "send filters to"},
+		"malformed ID":           {f.send(http.MethodDelete, "/Users/junk", ""), `"404"`},
+		"discovery":              {f.send(http.MethodPost, "/Schemas", "{}"), "read-only"},
+		"not UTF-8":              {rename("\xff"), "invalidSyntax"},
+		"malformed search":       {f.send(http.MethodPost, "/Users/.search", "junk"), "invalidSyntax"},
+		"too large":              {f.patch(addHire + strings.Repeat(" ", 1<<20)), "invalidSyntax"},
+		"no operations":          {f.patch(), "invalidSyntax"},
+	} {
+		assert.Contains(t, tc.got.Body.String(), tc.want, name)
+	}
 }

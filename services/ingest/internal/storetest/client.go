@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"log/slog"
+	"testing"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/origin"
@@ -30,12 +31,18 @@ func (f *Fixture) Bearer(secret string) (api.Client, error) {
 }
 
 func (f *Fixture) client(caller httpapi.Caller) api.Client {
+	return Client(f.T, caller, f.Channels.HandleInvites, f.Groups.Handle, f.Agents.Handle)
+}
+
+// Client returns a caller's client for the HTTP operations that the given functions register.
+func Client(tb testing.TB, caller httpapi.Caller, register ...func(*httpapi.Mux)) api.Client {
+	tb.Helper()
 	m := httpapi.NewMux(httpapi.Config{
-		Service: api.Ingest, Log: slog.New(slog.NewTextHandler(f.T.Output(), nil)),
+		Service: api.Ingest, Log: slog.New(slog.NewTextHandler(tb.Output(), nil)),
 		Classify: func(err error) error { return txn.RPCError(err, "serve the request") },
 	})
-	f.Channels.HandleInvites(m)
-	f.Groups.Handle(m)
-	f.Agents.Handle(m)
+	for _, handle := range register {
+		handle(m)
+	}
 	return apitest.Client(apitest.Partial(m), caller)
 }

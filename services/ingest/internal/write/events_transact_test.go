@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -104,4 +105,23 @@ func TestEmit_LastDraftOfCoordinateWins(t *testing.T) {
 	_, err := f.Communities.TransferCommunity(t.Context(), f.Community, bob, &owner)
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{bob.String(): "owner", owner.String(): "member"}, f.MemberList(f.Community))
+}
+
+func TestBumpACL_NamesALimitedNumberOfKeysAndAgents(t *testing.T) {
+	const limit = 1024
+	f := storetest.New(t)
+	require.NoError(t, f.Attest(f.Community, "bot", "bob", time.Time{}))
+	named := func(n int) (changes []*busv1.AccessChange) {
+		keys := make([]nostr.PubKey, n)
+		keys[0] = nostrtest.PubKey("bob")
+		_, err := f.Events.Modify(t.Context(), f.Community, nostr.PubKey{}, func(tx *txn.Tx) (err error) {
+			require.NoError(t, tx.BumpACL(t.Context(), keys...))
+			changes, err = tx.NamedChanges(t.Context())
+			return err
+		})
+		require.NoError(t, err)
+		return changes
+	}
+	require.Len(t, named(limit - 1)[0].GetPubkeys(), limit)
+	require.Empty(t, named(limit), "fanout then rechecks everybody")
 }

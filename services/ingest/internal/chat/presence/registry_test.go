@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
@@ -182,4 +184,24 @@ func TestParseStatus_ExtractsAndTruncates(t *testing.T) {
 	} {
 		require.Equal(t, want, parseStatus(content), content)
 	}
+}
+
+func TestDepartures_AreLimited(t *testing.T) {
+	t.Parallel()
+	s := &Service{departures: make([]departure, maxDepartures-1), lastDeparture: map[userKey]int64{}}
+	s.Key = nostrtest.Key("relay")
+	s.Now = func() time.Time { return start }
+	s.queueDepartureLocked(departure{})
+	s.queueDepartureLocked(departure{})
+	assert.Zero(t, len(s.departures)-maxDepartures)
+
+	for community := range tenant.ID(maxDepartures - 1) {
+		s.lastDeparture[userKey{community: community}] = start.Unix()
+	}
+	s.prune()
+	assert.Contains(t, s.lastDeparture, userKey{})
+	s.lastDeparture[alice] = start.Unix()
+	s.prune()
+	_, kept := s.lastDeparture[alice]
+	assert.False(t, kept)
 }

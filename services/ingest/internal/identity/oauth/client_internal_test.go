@@ -3,7 +3,10 @@ package oauth
 import (
 	"encoding/base64"
 	"encoding/json"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,4 +72,32 @@ func FuzzParseAuthorization(f *testing.F) {
 			require.NotRegexp(t, `^(javascript|vbscript|data|blob|file):`, answer)
 		}
 	})
+}
+
+// The server has no database, so a request must be refused before it is stored.
+func TestServer_LimitsWhatItStores(t *testing.T) {
+	s := &Server{}
+	caller := httpapi.Caller{Scheme: "https", Host: "chat.example"}
+	_, err := s.authorizeDevice(t.Context(), caller, url.Values{"name": {strings.Repeat("a", api.MaxTokenNameBytes+1)}})
+	require.ErrorContains(t, err, "name must have")
+
+	client, err := json.Marshal(api.OAuthClient{Name: "x", RedirectURIs: []string{"https://a.example/cb"}})
+	require.NoError(t, err)
+	var consent api.Consent
+	consent.Request = url.Values{
+		"client_id": {base64.RawURLEncoding.EncodeToString(client)}, "redirect_uri": {"https://a.example/cb"},
+		"response_type": {"code"}, "code_challenge_method": {"S256"}, "code_challenge": {strings.Repeat("a", 43)},
+	}.Encode()
+	consent.Scopes = []string{api.ScopeMessagesRead}
+	consent.Channels = slices.Repeat([]string{"hall"}, api.MaxTokenChannels+1)
+	_, err = s.giveConsent(t.Context(), caller, consent)
+	require.ErrorContains(t, err, "too many channels")
+}
+
+func TestEndpoint_LimitsTheForm(t *testing.T) {
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/",
+		strings.NewReader(strings.Repeat("a", api.MaxOAuthBody+1)))
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	err := oauthEndpoint[api.Empty](nil, nil)(httptest.NewRecorder(), r)
+	require.ErrorContains(t, err, "not a valid form")
 }

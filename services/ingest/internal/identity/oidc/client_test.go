@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/oauth2"
 
@@ -60,5 +61,17 @@ func TestNormalize_BoundsTheSettings(t *testing.T) {
 		require.NoError(t, normalize(p), want)
 		grow(p, 1)
 		require.ErrorContains(t, normalize(p), want)
+	}
+}
+
+func TestNormalize_RefusesMalformedSettings(t *testing.T) {
+	for want, spoil := range map[string]func(*api.Provider){
+		"issuer must not have": func(p *api.Provider) { p.Issuer += "?tenant=a" },
+		"a scope must not":     func(p *api.Provider) { p.Scopes = []string{"two words"} },
+		"a domain must be":     func(p *api.Provider) { p.Domains = []string{"*.corp.example"} },
+	} {
+		p := &api.Provider{Issuer: "https://id.example", ClientID: "apiary"}
+		spoil(p)
+		assert.ErrorContains(t, normalize(p), want)
 	}
 }

@@ -1,6 +1,7 @@
 package commit
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"testing"
@@ -287,4 +288,16 @@ func TestPick_OrdersAnonymousClientsByConnection(t *testing.T) {
 	waiting[0].ValidatedEvent().Deletion = &policy.Deletion{}
 	batch, _ := pick(waiting, defaultLimits)
 	require.Equal(t, []int{0, 2}, numbers(batch))
+}
+
+func TestGather_TakesNoItemWhileIsolatedOnesFillTheQueue(t *testing.T) {
+	q := NewQueue(1, nil, nil)
+	q.isolated[1] = []Item{nil}
+	q.in <- nil
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for range 64 { // a select chooses at random among the cases that are ready
+		q.gather(ctx)
+	}
+	require.Len(t, q.in, 1)
 }

@@ -62,3 +62,14 @@ func TestPublisher_WakesConsumersOfBusyCommunityOnceASecond(t *testing.T) {
 		require.Equal(t, wakeBurst+2, sent.read()[subject.Committed])
 	})
 }
+
+func TestPublisher_DropsWhatExceedsItsBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dropped := 0
+		p := NewPublisher(nil, func(context.Context) { dropped++ })
+		for range publishBacklog + 1 {
+			p.Publish(t.Context(), nil)
+		}
+		require.Equal(t, 1, dropped)
+	})
+}
