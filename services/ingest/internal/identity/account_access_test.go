@@ -4,8 +4,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 
@@ -96,6 +102,35 @@ func (f *company) signInServer() *oidc.Server {
 	})
 	require.NoError(f.T, err)
 	return s
+}
+
+func TestRenewal_SendsNoTokenToAnotherIssuer(t *testing.T) {
+	f := newCompany(t)
+	issuer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		assert.Empty(t, r.PostFormValue("refresh_token"))
+		const document = `{"issuer":"URL","authorization_endpoint":"URL/a","token_endpoint":"URL/t","jwks_uri":"URL/k"}`
+		_, _ = w.Write([]byte(strings.ReplaceAll(document, "URL", "http://"+r.Host)))
+	}))
+	defer issuer.Close()
+	var sealed []byte
+	require.NoError(t, f.Admin.QueryRow(t.Context(), `SELECT refresh_token FROM ingest.people`).Scan(&sealed))
+	f.Exec(`UPDATE ingest.people SET issuer = $2, client_id = 'apiary' WHERE community_id = $1`, issuer.URL)
+	settings := f.provider.Provider
+	settings.Issuer = issuer.URL
+	settings.ClientSecret = "new secret"
+	require.NoError(t, f.people.SaveProvider(t.Context(), f.Community, nostrtest.PubKey("owner"), settings))
+	// A renewal that began before the change still has the earlier issuer and its token.
+	f.Exec(`UPDATE ingest.people SET issuer = $2, refresh_token = $3, renew_at = now() WHERE community_id = $1`,
+		f.provider.Issuer, sealed)
+
+	s := f.signInServer()
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() { assert.NoError(t, s.Run(ctx, s.Wake)) })
+	require.Eventually(t, func() bool { return f.Count(`SELECT failures FROM ingest.people`) == 1 },
+		20*time.Second, 5*time.Millisecond)
 }
 
 func TestListPeople_ReturnsPages(t *testing.T) {
