@@ -103,7 +103,7 @@ steps:
 	require.Greater(t, r.Events, 100)
 	require.Greater(t, r.Deliveries, r.Events)
 	require.Greater(t, r.Ephemeral, 10)
-	r.Events, r.Ephemeral, r.Deliveries, r.Excused, r.PauseP99, r.LongestPause = 0, 0, 0, 0, 0, 0
+	r.Events, r.Ephemeral, r.Deliveries, r.Excused, r.PauseP99, r.pauses = 0, 0, 0, 0, 0, pauses{}
 	require.Zero(t, r)
 }
 
@@ -121,7 +121,7 @@ func TestRun_DetectsInjectedViolations(t *testing.T) {
 	t.Log(out.String())
 	require.ErrorIs(t, err, errViolations)
 	r := parseResult(t, out.String())
-	r.Events, r.Ephemeral, r.Deliveries, r.Excused, r.LongestPause = 0, 0, 0, 0, 0
+	r.Events, r.Ephemeral, r.Deliveries, r.Excused, r.pauses = 0, 0, 0, 0, pauses{}
 	require.Equal(t, result{Missed: 1, Duplicated: 1, Forbidden: 1, UnexplainedClose: 1}, r)
 	for _, want := range []string{
 		"quiet: missed: ", "quiet: duplicated: ", "quiet: forbidden: ", "quiet: unexplained: CLOSED ",

@@ -59,6 +59,7 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	if opts.from != "" { // so that both builds of every service run together
 		cfg.Replicas["workflow"] = 2
 		cfg.Replicas["media"] = 2
+		cfg.DrainTimeout = chartDrainTimeout
 	}
 	if opts.failovers != nil {
 		cfg.HA = true
@@ -86,9 +87,11 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 			continue
 		}
 		t.add(s.Name, r)
-		opts.logger.InfoContext(ctx, "longest pause", slog.String("delivery", r.LongestDetail))
-		if s.KeepsDelivering && r.Longest > time.Duration(opts.seconds)*time.Second/2 {
-			failed = append(failed, fmt.Errorf("%s: a pause lasted over half of the run: %s", s.Name, r.LongestDetail))
+		opts.logger.InfoContext(ctx, "longest pauses", slog.String("ack", r.Longest.Ack.Detail),
+			slog.String("delivery", r.Longest.Delivery.Detail), slog.String("reconnect", r.Longest.Reconnect.Detail))
+		pause := r.Longest.OfReaders()
+		if s.KeepsDelivering && pause.Length > time.Duration(opts.seconds)*time.Second/2 {
+			failed = append(failed, fmt.Errorf("%s: a pause lasted over half of the run: %s", s.Name, pause.Detail))
 		}
 	}
 	return errors.Join(append(failed, t.finish(out))...)
@@ -114,6 +117,7 @@ func runScenario(
 	log := checker.New()
 	clients := load.New(load.Config{
 		Gateways: gateways(cluster), Host: communityHost, Load: s.Load, Log: log, Logger: opts.logger,
+		Cursors: opts.from != "",
 	})
 	defer clients.Close()
 	if err := clients.Prepare(ctx); err != nil {

@@ -19,10 +19,18 @@ type result struct {
 	Events     int   `json:"events"`
 	Deliveries int   `json:"deliveries"`
 	// The remaining fields mirror checker.Report.
-	Ephemeral    int   `json:"ephemeral"`
-	Excused      int   `json:"excused"`
-	Stray        int   `json:"stray"`
-	LongestPause int64 `json:"longest_pause_ms"`
+	Ephemeral int `json:"ephemeral"`
+	Excused   int `json:"excused"`
+	Stray     int `json:"stray"`
+	pauses
+}
+
+// pauses mirrors checker.Longest. LongestPause is the longest of the three.
+type pauses struct {
+	AckPause       int64 `json:"ack_pause_ms"`
+	DeliveryPause  int64 `json:"delivery_pause_ms"`
+	ReconnectPause int64 `json:"reconnect_pause_ms"`
+	LongestPause   int64 `json:"longest_pause_ms"`
 }
 
 // table collects the reports of the scenarios.
@@ -33,7 +41,7 @@ type table struct {
 
 func newTable() *table {
 	t := summary.NewTable("SCENARIO", "EVENTS", "EPHEMERAL", "DELIVERIES", "MISSED", "EXCUSED", "DUPLICATED",
-		"FORBIDDEN", "STRAY", "UNEXPLAINED CLOSES", "PAUSE P99", "LONGEST PAUSE")
+		"FORBIDDEN", "STRAY", "UNEXPLAINED CLOSES", "PAUSE P99", "ACK PAUSE", "DELIVERY PAUSE", "RECONNECT PAUSE")
 	t.AlignRight = true
 	return &table{Table: t}
 }
@@ -54,7 +62,7 @@ func (t *table) add(name string, r checker.Report) {
 	all.Stray += r.Stray
 	all.UnexplainedCloses += r.UnexplainedCloses
 	all.Pauses = append(all.Pauses, r.Pauses...)
-	all.Longest = max(all.Longest, r.Longest)
+	all.Longest.Merge(r.Longest)
 }
 
 func (t *table) addRow(name string, r checker.Report) {
@@ -63,7 +71,7 @@ func (t *table) addRow(name string, r checker.Report) {
 		pause = summary.Quantile(r.Pauses, 0.99).Round(time.Millisecond).String()
 	}
 	t.Add(name, r.Events, r.Ephemeral, r.Deliveries, r.Missed, r.Excused, r.Duplicated, r.Forbidden,
-		r.Stray, r.UnexplainedCloses, pause, r.Longest.Round(time.Millisecond))
+		r.Stray, r.UnexplainedCloses, pause, r.Longest.Ack, r.Longest.Delivery, r.Longest.Reconnect)
 }
 
 // finish prints the table, the example violations and the RESULT line. It returns errViolations if
@@ -76,7 +84,12 @@ func (t *table) finish(out io.Writer) error {
 		Missed: all.Missed, Duplicated: all.Duplicated, Forbidden: all.Forbidden, Stray: all.Stray,
 		UnexplainedClose: all.UnexplainedCloses,
 		PauseP99:         summary.Quantile(all.Pauses, 0.99).Milliseconds(),
-		LongestPause:     all.Longest.Milliseconds(),
+		pauses: pauses{
+			AckPause:       all.Longest.Ack.Length.Milliseconds(),
+			DeliveryPause:  all.Longest.Delivery.Length.Milliseconds(),
+			ReconnectPause: all.Longest.Reconnect.Length.Milliseconds(),
+			LongestPause:   max(all.Longest.Ack.Length, all.Longest.OfReaders().Length).Milliseconds(),
+		},
 	}, t.Table)
 	if !all.OK() {
 		return errViolations

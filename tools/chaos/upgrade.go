@@ -20,6 +20,10 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
 
+// chartDrainTimeout is the gateway's drain.timeoutSeconds in the Helm chart. It leaves room for the whole
+// drain window.
+const chartDrainTimeout = 45 * time.Second
+
 // upgradeScenario returns the scenario of --from. Its faults are the stages of upgrade.
 func upgradeScenario() *scenario.Scenario {
 	return &scenario.Scenario{
@@ -118,10 +122,8 @@ func loggedErrors(cluster *local.Cluster) error {
 		text, err := os.ReadFile(p.Spec.Log)
 		errs = append(errs, err)
 		for line := range strings.Lines(string(text)) {
-			// An upload may outlast the cluster's short drain timeout, which is logged as an unclean stop.
 			// SQLSTATE class 42 covers missing objects and privileges.
-			failed := strings.Contains(line, `"level":"ERROR"`) && !strings.Contains(line, `"msg":"stopped"`)
-			if failed || strings.Contains(line, "SQLSTATE 42") {
+			if strings.Contains(line, `"level":"ERROR"`) || strings.Contains(line, "SQLSTATE 42") {
 				errs = append(errs, fmt.Errorf("%s logged %s", p.Spec.Name, strings.TrimSpace(line)))
 				break
 			}

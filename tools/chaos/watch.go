@@ -73,7 +73,7 @@ func watch(ctx context.Context, o watchOptions, out io.Writer) error {
 	start := time.Now()
 	clients := load.New(load.Config{
 		Gateways: []load.Gateway{{Name: anyGateway, Address: o.address}}, Host: o.host, Load: o.load, Restarts: true,
-		Log: log, Logger: o.logger,
+		Cursors: true, Log: log, Logger: o.logger,
 	})
 	defer clients.Close()
 	if err := clients.Prepare(ctx); err != nil {
@@ -97,10 +97,9 @@ func watch(ctx context.Context, o watchOptions, out io.Writer) error {
 	report := log.Check()
 	fmt.Fprintf(out, "reconnects after close code 1012 (service restart): %d; unacknowledged events: %d\n",
 		report.Restarts, clients.Abandoned())
-	if report.LongestDetail != "" {
-		fmt.Fprintf(out, "longest pause (times relative to %s UTC): %s\n",
-			start.UTC().Format(time.TimeOnly), report.LongestDetail)
-	}
+	fmt.Fprintf(out, "longest pauses, with times relative to %s UTC:\n  ack: %s\n  delivery: %s\n  reconnect: %s\n",
+		start.UTC().Format(time.TimeOnly), report.Longest.Ack.Detail, report.Longest.Delivery.Detail,
+		cmp.Or(report.Longest.Reconnect.Detail, "none"))
 	t := newTable()
 	t.add("watch", report)
 	return cmp.Or(t.finish(out), ctx.Err())

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,8 +17,10 @@ import (
 // Postgres is the name to pass to Kill for the cluster's own Postgres server.
 const Postgres = "postgres"
 
-// leaveTimeout is slightly longer than the drain timeout of a process.
-const leaveTimeout = 5 * time.Second
+// exitTime is how long a process gets after its drain timeout.
+const exitTime = 2 * time.Second
+
+func (c *Cluster) drainTimeout() time.Duration { return cmp.Or(c.cfg.DrainTimeout, 3*time.Second) }
 
 // ErrNoPrivatePostgres is returned by Kill if the cluster uses an external database.
 var ErrNoPrivatePostgres = errors.New("cannot kill an external Postgres server")
@@ -46,7 +49,7 @@ func (c *Cluster) Leave(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	c.stopAll(ctx, leaveTimeout, []topology.Process{process})
+	c.stopAll(ctx, c.drainTimeout()+exitTime, []topology.Process{process})
 	return nil
 }
 

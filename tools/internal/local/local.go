@@ -42,6 +42,9 @@ type Config struct {
 	// Replicas and SpareFanouts size the cluster; see topology.Config.
 	Replicas     map[string]int
 	SpareFanouts int
+	// DrainTimeout is the --drain.timeout of every service. The default is 3 seconds, so that a cluster
+	// stops quickly.
+	DrainTimeout time.Duration
 	// Port is the port of the load balancer, which the caller runs.
 	Port int
 	// DatabaseURL is the Postgres to use; when it is empty, a private one runs in Data.
@@ -122,7 +125,7 @@ func (c *Cluster) prepare(ctx context.Context) (err error) {
 		Bin: c.cfg.Bin, NATSServer: c.cfg.NATSServer, Data: c.dir.Path(),
 		Replicas: c.cfg.Replicas, SpareFanouts: c.cfg.SpareFanouts,
 		Port: c.cfg.Port, DatabaseURL: database, PrivateDatabase: c.cfg.DatabaseURL == "", NATSCluster: c.cfg.HA,
-		Environment: c.environment(), Via: c.cfg.Via, Declare: c.cfg.Declare,
+		Environment: c.environment(), Via: c.cfg.Via, Declare: c.cfg.Declare, DrainTimeout: c.drainTimeout(),
 	})
 	c.Plan = plan
 	if err == nil && c.cfg.HA {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -46,6 +47,8 @@ type Config struct {
 	// Declare applies communities.yaml in Data, after creating it if necessary. Otherwise the cluster gets an
 	// open community for localhost by a command that the previous release has too.
 	Declare bool
+	// DrainTimeout is the --drain.timeout of every service.
+	DrainTimeout time.Duration
 	// Port is where clients connect.
 	Port int
 	// DatabaseURL is the Postgres URL. PrivateDatabase is true if the cluster runs that server.
@@ -258,7 +261,10 @@ func (p *planner) replica(ctx context.Context, d boot.Descriptor, name string) (
 	if err != nil {
 		return Process{}, err
 	}
-	args := []string{"--admin.listen=" + admin, "--drain.delay=0s", "--drain.timeout=3s", "--nats.url=nats://" + nats}
+	args := []string{
+		"--admin.listen=" + admin, "--drain.delay=0s", "--drain.timeout=" + p.cfg.DrainTimeout.String(),
+		"--nats.url=nats://" + nats,
+	}
 	if d.Public {
 		args = append(args, "--gateway.listen="+address, "--gateway.relay-pubkey="+p.relayPubkey)
 	} else {

@@ -39,9 +39,8 @@ type Report struct {
 	Restarts int
 	// Pauses has one value per subscription and isolated fanout kill.
 	Pauses []time.Duration
-	// Longest is the longest pause from any cause, and LongestDetail describes it.
-	Longest       time.Duration
-	LongestDetail string
+	// Longest holds the longest pause of each type, from any cause.
+	Longest Longest
 	// Examples describes the first few violations of each type.
 	Examples []string
 }
@@ -60,6 +59,7 @@ func (l *Log) checkAt(now time.Duration) Report {
 	c := &check{log: l, now: now, counts: make(map[string]int)}
 	c.report.Restarts = l.restarts
 	for i := range l.events {
+		c.ackPause(&l.events[i])
 		if l.events[i].acked != never {
 			c.report.Events++
 			if l.events[i].ephemeral {
@@ -201,52 +201,6 @@ func (c *check) required(s *Subscription, r access, e *event) bool {
 	return slices.ContainsFunc(s.periods, func(p *Period) bool {
 		return p.eose != never && e.acked < p.requested && e.createdAt >= p.since && r.throughout(p.requested, p.eose)
 	})
-}
-
-// pauses records the delivery delays of a subscription whose reader always had access.
-func (c *check) pauses(s *Subscription, firstArrival map[int]time.Duration) {
-	kills := c.isolatedKills()
-	worst := make([]time.Duration, len(kills))
-	longest := unknown
-	for i, arrived := range firstArrival {
-		acked := c.log.events[i].acked
-		if acked == never || c.log.events[i].ephemeral {
-			continue
-		}
-		if arrived-acked > c.report.Longest {
-			c.report.Longest = arrived - acked
-			longest = i
-		}
-		for k, kill := range kills {
-			if arrived >= kill.from && acked < kill.until {
-				worst[k] = max(worst[k], arrived-max(acked, kill.from))
-			}
-		}
-	}
-	c.report.Pauses = append(c.report.Pauses, worst...)
-	if longest != unknown {
-		c.report.LongestDetail = c.describeDelivery(s, longest, firstArrival[longest])
-	}
-}
-
-// describeDelivery gives enough detail to tell a delay in the relay from time spent reconnecting.
-func (c *check) describeDelivery(s *Subscription, event int, arrived time.Duration) string {
-	text := fmt.Sprintf("%s on %s: event acknowledged at %s arrived at %s",
-		s.reader, s.topic, formatTime(c.log.events[event].acked), formatTime(arrived))
-	for _, p := range s.periods {
-		for _, d := range p.deliveries {
-			if d.event != event || d.at != arrived {
-				continue
-			}
-			how := "live"
-			if !d.live {
-				how = "stored"
-			}
-			return fmt.Sprintf("%s (%s, via %s, connected at %s, subscribed at %s)",
-				text, how, p.gateway, formatTime(p.dialed), formatTime(p.requested))
-		}
-	}
-	return text
 }
 
 type span struct{ from, until time.Duration }

@@ -365,9 +365,9 @@ func TestCheck_Pauses(t *testing.T) {
 	s.change("eve", "secret", false, 9, 9)
 	r := s.check(20)
 	require.Equal(t, []time.Duration{sec(0.5), sec(2)}, r.Pauses, "only bob always had access")
-	require.Equal(t, sec(3.2), r.Longest.Round(time.Millisecond))
+	require.Equal(t, sec(3.2), r.Longest.Delivery.Length.Round(time.Millisecond))
 	require.Equal(t, "bob on lobby: event acknowledged at 11.8s arrived at 15s "+
-		"(live, via gateway-1, connected at 1s, subscribed at 1s)", r.LongestDetail)
+		"(live, via gateway-1, connected at 1s, subscribed at 1s)", r.Longest.Delivery.Detail)
 	require.True(t, r.OK())
 }
 

@@ -48,8 +48,14 @@
 //
 // # Pauses
 //
-// A pause is the time from a stored event's OK to its first arrival, for a reader who always had
-// access. Ephemeral events do not count, because a frozen NATS server passes them on when it resumes.
-// Pauses are reported but are not violations. For each fanout kill that no other fault overlaps,
-// the checker records each subscription's longest pause, counting only time after the kill.
+// The checker reports the longest pause of three types. They are not violations.
+//
+//   - Ack: from an event's first sending until its OK, or until its publisher gives up. It includes
+//     the publisher's retries and reconnects.
+//   - Delivery: from the OK to the first arrival, on a connection that had its EOSE before the OK.
+//   - Reconnect: the same on any other connection.
+//
+// Only readers who always had access count. Ephemeral events do not, because a frozen NATS server passes
+// them on when it resumes. For each fanout kill that no other fault overlaps, the checker also records
+// each subscription's longest pause, counting only time after the kill.
 package checker

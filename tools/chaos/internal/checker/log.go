@@ -42,6 +42,7 @@ type event struct {
 	createdAt int64
 	sent      time.Duration
 	acked     time.Duration // initially never
+	abandoned time.Duration // initially never
 }
 
 type membership struct{ reader, channel string }
@@ -83,7 +84,7 @@ func (l *Log) publishing(id nostr.ID, topic string, createdAt int64, ephemeral b
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.byID[id] = len(l.events)
-	e := event{topic: topic, ephemeral: ephemeral, createdAt: createdAt, sent: at, acked: never}
+	e := event{topic: topic, ephemeral: ephemeral, createdAt: createdAt, sent: at, acked: never, abandoned: never}
 	l.events = append(l.events, e)
 }
 
@@ -95,6 +96,17 @@ func (l *Log) acknowledged(id nostr.ID, at time.Duration) {
 	defer l.mu.Unlock()
 	if i, ok := l.byID[id]; ok && l.events[i].acked == never {
 		l.events[i].acked = at
+	}
+}
+
+// Abandoned records that the publisher has stopped waiting for an OK.
+func (l *Log) Abandoned(id nostr.ID) { l.abandoned(id, l.Now()) }
+
+func (l *Log) abandoned(id nostr.ID, at time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i, ok := l.byID[id]; ok {
+		l.events[i].abandoned = at
 	}
 }
 
@@ -157,6 +169,7 @@ type Period struct {
 	ended      time.Duration // when the connection ended; initially never
 	message    string        // from the CLOSED frame
 	deliveries []delivery
+	resumes    []time.Duration
 }
 
 // delivery is an EVENT frame.
@@ -215,6 +228,13 @@ func (p *Period) EOSE(at time.Duration) {
 	p.sub.mu.Lock()
 	defer p.sub.mu.Unlock()
 	p.eose = at
+}
+
+// Resumed records that a client library has continued the period on a new connection.
+func (p *Period) Resumed(at time.Duration) {
+	p.sub.mu.Lock()
+	defer p.sub.mu.Unlock()
+	p.resumes = append(p.resumes, at)
 }
 
 // Closed records a CLOSED frame.

@@ -60,7 +60,7 @@ func Choose(only string) ([]Scenario, error) {
 func (s *Suite) Run(ctx context.Context, list []Scenario, out io.Writer) (passed bool, err error) {
 	var total result
 	table := summary.NewTable("SCENARIO", "EVENTS", "ACKED LOST", "DISCARDED", "MISSED", "DUPLICATED", "FORBIDDEN",
-		"UNEXPLAINED CLOSES", "LONGEST PAUSE")
+		"UNEXPLAINED CLOSES", "ACK PAUSE", "DELIVERY PAUSE", "RECONNECT PAUSE")
 	table.AlignRight = true
 	for _, sc := range list {
 		s.Clients.Logger.InfoContext(ctx, "running scenario", slog.String("name", sc.name))
@@ -72,7 +72,8 @@ func (s *Suite) Run(ctx context.Context, list []Scenario, out io.Writer) (passed
 		report := r.log.Check()
 		forbidden := report.Forbidden + report.Stray + r.leaked
 		table.Add(sc.name, report.Events, r.lost, r.discarded, report.Missed,
-			report.Duplicated, forbidden, report.UnexplainedCloses, report.Longest.Round(time.Millisecond))
+			report.Duplicated, forbidden, report.UnexplainedCloses,
+			report.Longest.Ack, report.Longest.Delivery, report.Longest.Reconnect)
 		for _, example := range report.Examples {
 			table.Notes = append(table.Notes, sc.name+": "+example)
 		}

@@ -42,6 +42,9 @@ type Config struct {
 	// Restarts means that processes may be replaced without the checker's knowledge. Close code 1012
 	// is then expected.
 	Restarts bool
+	// Cursors makes subscribers reconnect as our clients do: independently, after the SDK's backoff, and from
+	// a cursor. Unlike with Load.Resume, the checker still sees each frame and each disconnect.
+	Cursors bool
 	// Load sets the number of clients and their rates.
 	Load scenario.Load
 	// Log records everything the clients send and receive.
@@ -89,14 +92,19 @@ func New(cfg Config) *Load {
 	return l
 }
 
-// dial opens an authenticated connection.
-func (l *Load) dial(ctx context.Context, to Gateway, key *nostr.SecretKey) (*client.Conn, error) {
+// dialInTurn is like dial, but waits while maxDials others are in progress.
+func (l *Load) dialInTurn(ctx context.Context, to Gateway, key *nostr.SecretKey) (*client.Conn, error) {
 	select {
 	case l.dialSlots <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 	defer func() { <-l.dialSlots }()
+	return l.dial(ctx, to, key)
+}
+
+// dial opens an authenticated connection.
+func (l *Load) dial(ctx context.Context, to Gateway, key *nostr.SecretKey) (*client.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	return sim.LogIn(ctx, client.Config{URL: "ws://" + l.cfg.Host, Addr: to.Address, Key: key})

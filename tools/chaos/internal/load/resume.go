@@ -54,6 +54,7 @@ func (s *subscriber) follow(ctx context.Context, c *sdk.Client, sub *subscriptio
 		switch {
 		case resumed:
 			s.load.resumed.Add(1)
+			period.Resumed(now())
 		case opened:
 			period.Closed("reconnected without a cursor", now())
 		default:

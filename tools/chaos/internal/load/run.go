@@ -89,6 +89,7 @@ func (l *Load) publish(ctx context.Context, s *publisher, t *topic, kind nostr.K
 		l.cfg.Log.Acknowledged(event.ID)
 	case ctx.Err() != nil:
 		l.abandoned.Add(1)
+		l.cfg.Log.Abandoned(event.ID)
 		l.cfg.Logger.InfoContext(ctx, "event abandoned", slog.String("error", err.Error()))
 	default:
 		return err

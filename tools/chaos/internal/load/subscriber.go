@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"errors"
+	"math"
 	"strconv"
 	"strings"
 	"sync"
@@ -35,6 +36,8 @@ type subscriber struct {
 	key  *nostr.SecretKey
 	next int // index of the next gateway to try
 	subs []*subscription
+	// delays paces the reconnects with Config.Cursors.
+	delays sdk.Backoff
 
 	// member is the expected channel membership. added is signaled when it becomes true.
 	member atomic.Bool
@@ -46,6 +49,8 @@ type subscription struct {
 	filter  nostr.Filter
 	log     *checker.Subscription
 	newest  int64 // latest created_at received, or 0
+	since   int64 // of the latest REQ without a cursor
+	cursor  string
 	opened  func()
 	private bool
 
@@ -88,13 +93,14 @@ func (s *subscriber) notifyAdded() {
 
 // run connects and reconnects until ctx is done.
 func (s *subscriber) run(ctx context.Context) {
+	dial := s.load.dialInTurn
 	for ctx.Err() == nil {
 		gateway := s.load.cfg.Gateways[s.next%len(s.load.cfg.Gateways)]
 		s.next++
 		dialed := s.load.cfg.Log.Now()
-		conn, err := s.load.dial(ctx, gateway, s.key)
+		conn, err := dial(ctx, gateway, s.key)
 		if err != nil {
-			lifecycle.Sleep(ctx, retryDelay)
+			s.backOff(ctx, err)
 			continue
 		}
 		frames := make(chan timedFrame, 64)
@@ -112,6 +118,18 @@ func (s *subscriber) run(ctx context.Context) {
 		default:
 			s.load.cfg.Log.Disconnected(gateway.Name, dialed, s.load.cfg.Log.Now(), readErr.Error())
 		}
+		if s.load.cfg.Cursors {
+			dial = s.load.dial
+			s.backOff(ctx, readErr)
+		}
+	}
+}
+
+func (s *subscriber) backOff(ctx context.Context, err error) {
+	if s.load.cfg.Cursors {
+		s.delays.Wait(ctx, err)
+	} else {
+		lifecycle.Sleep(ctx, retryDelay)
 	}
 }
 
@@ -147,16 +165,21 @@ func (s *subscriber) serve(
 		requests++
 		sub.id = strconv.Itoa(requests)
 		sub.retryAt = 0
-		since := s.load.start - 1
-		if sub.newest > 0 {
-			since = max(since, sub.newest-int64(overlap/time.Second))
+		storedSince := int64(math.MaxInt64) // a resume sends no stored events
+		if sub.cursor == "" {
+			sub.since = max(s.load.start-1, sub.newest-int64(overlap/time.Second))
+			storedSince = sub.since
 		}
 		filter := sub.filter
-		filter.Since = &since
-		sub.periods[sub.id] = sub.log.Request(gateway, dialed, since)
+		filter.Since = new(sub.since)
+		frame := wire.AppendReq(nil, sub.id, filter)
+		if s.load.cfg.Cursors {
+			frame = wire.AppendResumableReq(nil, sub.id, sub.cursor, filter)
+		}
+		sub.periods[sub.id] = sub.log.Request(gateway, dialed, storedSince)
 		writeCtx, cancel := context.WithTimeout(ctx, writeTimeout)
 		defer cancel()
-		if err := conn.Write(writeCtx, wire.AppendReq(nil, sub.id, filter)); err != nil {
+		if err := conn.Write(writeCtx, frame); err != nil {
 			sub.id = "" // the reader will report the disconnect
 			timedOut = timedOut || errors.Is(err, context.DeadlineExceeded)
 		}
@@ -206,8 +229,14 @@ func (s *subscriber) record(frame timedFrame) {
 		case wire.LabelEOSE:
 			period.EOSE(frame.At)
 			sub.opened()
+		case wire.LabelCursor:
+			sub.cursor = frame.Cursor
+			s.delays.Reset()
 		case wire.LabelClosed:
 			period.Closed(frame.Message, frame.At)
+			if frame.Message == wire.CursorExpired || strings.HasPrefix(frame.Message, "restricted:") {
+				sub.cursor = ""
+			}
 			if sub.id == frame.SubID {
 				sub.id = ""
 			}
