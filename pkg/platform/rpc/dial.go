@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,11 +127,19 @@ type link struct {
 	timeout time.Duration // for opening the socket, without the TLS handshake
 	reads   atomic.Uint64 // counts the reads that returned bytes
 
-	mu   sync.Mutex
-	conn net.Conn // guarded by mu
+	// sticky makes a dial reuse the IP address of the previous one, if that succeeded, instead of waiting for DNS.
+	sticky bool
+
+	mu     sync.Mutex
+	conn   net.Conn // guarded by mu
+	lastIP string   // guarded by mu; IP:PORT, or empty
 }
 
 func (l *link) dial(ctx context.Context, addr string) (net.Conn, error) {
+	l.mu.Lock()
+	addr = cmp.Or(l.lastIP, addr)
+	l.lastIP = ""
+	l.mu.Unlock()
 	conn, err := l.open(ctx, addr)
 	if err != nil {
 		return nil, err
@@ -138,6 +147,9 @@ func (l *link) dial(ctx context.Context, addr string) (net.Conn, error) {
 	conn = heardConn{conn, &l.reads}
 	l.mu.Lock()
 	l.conn = conn
+	if remote, ok := conn.RemoteAddr().(*net.TCPAddr); ok && l.sticky {
+		l.lastIP = remote.String()
+	}
 	l.mu.Unlock()
 	if strings.HasPrefix(addr, schemeMem) {
 		return conn, nil

@@ -31,6 +31,7 @@ func newFallback(ctx context.Context, owner *Peers) (*peer, error) {
 		return nil, err
 	}
 	q.link.timeout = fallbackTimeout
+	q.link.sticky = true
 	q.redial = func() {
 		// When its address disappears, gRPC closes a transport only after the calls in progress.
 		addresses.UpdateState(resolver.State{})

@@ -181,6 +181,32 @@ func TestFallback_DoesNotShortenTheWaitForASilentReplica(t *testing.T) {
 	})
 }
 
+func TestFallback_RedialsWithoutDNSUntilThatFails(t *testing.T) {
+	first := start(t, ServerConfig{Listen: "127.0.0.1:0"}, ServerOptions{})
+	second := start(t, ServerConfig{Listen: "127.0.0.1:0"}, ServerOptions{})
+	p, err := NewPeers(PeersConfig{Targets: []string{"a:1"}, Fallback: "stable.invalid:1"}, Deps{})
+	require.NoError(t, err)
+	q, err := newFallback(t.Context(), p)
+	require.NoError(t, err)
+	defer q.conn.Close()
+	defer q.cancel()
+	q.link.timeout = recoveryTimeout
+	// dial returns the address that it reached, if the name now leads to s.
+	dial := func(s *instance) string {
+		conn, err := q.link.dial(t.Context(), s.Addr().String())
+		if err != nil {
+			return "nothing"
+		}
+		defer conn.Close()
+		return conn.RemoteAddr().String()
+	}
+	require.Equal(t, first.Addr().String(), dial(first))
+	require.Equal(t, first.Addr().String(), dial(second))
+	first.stop()
+	require.Equal(t, "nothing", dial(second))
+	require.Equal(t, second.Addr().String(), dial(second))
+}
+
 func TestNewPeers_RejectsAFallbackThatIsNotOneAddress(t *testing.T) {
 	for _, fallback := range []string{"ingest", "dns:///ingest:7401"} {
 		_, err := NewPeers(PeersConfig{Targets: []string{"a:1"}, Fallback: fallback}, Deps{})
