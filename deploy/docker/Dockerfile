@@ -12,7 +12,7 @@ RUN --mount=type=cache,target=/root/.npm npm ci
 COPY services/web ./
 RUN npm run build
 
-FROM --platform=$BUILDPLATFORM docker.io/library/golang:${GO}-bookworm AS build
+FROM --platform=$BUILDPLATFORM docker.io/library/golang:${GO}-bookworm AS sources
 WORKDIR /src
 # Download dependencies first so that all images share this layer.
 COPY go.work go.work.sum ./
@@ -23,17 +23,34 @@ COPY tools/go.mod tools/go.sum tools/
 RUN --mount=type=cache,target=/go/pkg/mod go mod download
 COPY proto proto
 COPY pkg pkg
-COPY services services
-COPY tools tools
+# Skaffold narrows this to the service's directory, so that an edit elsewhere does not rebuild its image.
+ARG SOURCES=.
+COPY $SOURCES $SOURCES
+
+FROM sources AS with-web
 COPY --from=web /src/services/gateway/internal/webapp/dist services/gateway/internal/webapp/dist
-ARG SERVICE
+
+FROM with-web AS sources-gateway
+FROM sources AS sources-ingest
+FROM sources AS sources-fanout
+FROM sources AS sources-search
+FROM sources AS sources-audit
+FROM sources AS sources-workflow
+FROM sources AS sources-loadgen
+FROM sources AS sources-media
+FROM with-web AS sources-apiary
+
+FROM sources-${SERVICE} AS build
+# Skaffold does not carry the default over from the top of the file.
+ARG SERVICE=apiary
 ARG PACKAGE=./services/$SERVICE/cmd/$SERVICE
 ARG VERSION=dev
 ARG TARGETOS
 ARG TARGETARCH
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
     CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
-    go build -trimpath -buildvcs=false -ldflags "-s -w -X github.com/apiary-relay/apiary/pkg/platform/buildinfo.version=$VERSION" \
+    go build -trimpath -buildvcs=false -gcflags=all=-dwarf=false \
+    -ldflags "-s -w -X github.com/apiary-relay/apiary/pkg/platform/buildinfo.version=$VERSION" \
     -o /out/service $PACKAGE
 RUN mkdir /out/data
 
