@@ -294,7 +294,7 @@ lint-release: ## Lint the release configuration (needs goreleaser and actionlint
 include tools/measure.mk
 
 # The remaining targets install or build what the others need.
-.PHONY: go services servers node web-if-possible tools nats-server gotestsum chart-tools versitygw dex FORCE
+.PHONY: go services servers node web-if-possible tools nats-server gotestsum chart-tools versitygw dex skaffold FORCE
 FORCE:
 
 go:
@@ -363,3 +363,13 @@ versitygw: go
 dex: go
 	@[ -e .bin/stamp-dex-$(DEX_SUM) ] || { mkdir -p .bin && echo "building Dex (first run only)" && CGO_ENABLED=0 GOWORK=off \
 		GOGC=400 GOBIN=$(CURDIR)/.bin go -C tools/dev/dex install tool && touch .bin/stamp-dex-$(DEX_SUM); }
+
+# "go install" refuses the replace directives of Skaffold's go.mod, so it is built as the main module. Without
+# optimization, that takes about nine CPU minutes.
+SKAFFOLD := v2.24.0
+skaffold: go
+	@[ -e .bin/stamp-skaffold-$(SKAFFOLD) ] || { mkdir -p .bin && echo "building Skaffold (first run only)" && \
+		export GOWORK=off GOFLAGS=-mod=readonly CGO_ENABLED=0 GOGC=400 && module=github.com/GoogleContainerTools/skaffold/v2 && \
+		go mod download $$module@$(SKAFFOLD) && go build -C "$$(go list -m -f '{{.Dir}}' $$module@$(SKAFFOLD))" -buildvcs=false \
+		-gcflags='all=-N -l -dwarf=false' -ldflags="-s -w -X $$module/pkg/skaffold/version.version=$(SKAFFOLD)" \
+		-o $(CURDIR)/.bin/skaffold ./cmd/skaffold && touch .bin/stamp-skaffold-$(SKAFFOLD); }

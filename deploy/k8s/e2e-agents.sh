@@ -13,11 +13,6 @@ sleeping() {
 	pod=$(t get pods -o go-template='{{range .items}}{{if not .metadata.deletionTimestamp}}{{.metadata.name}}{{end}}{{end}}')
 	[ -n "$pod" ] && t exec "$pod" -- pgrep -x sleep >/dev/null 2>&1
 }
-# evict does to $pod what draining its node does.
-evict() {
-	echo "{\"apiVersion\": \"policy/v1\", \"kind\": \"Eviction\", \"metadata\": {\"name\": \"$pod\"}}" |
-		kubectl create --raw "/api/v1/namespaces/$turns/pods/$pod/eviction" -f - >/dev/null
-}
 # allow RULE lets the turns' traffic out, as a network plugin with a gap would.
 allow() {
 	t apply -f - <<-POLICY
@@ -56,7 +51,7 @@ step "evict each pod of a turn"
 ask 'sleep 600'
 for _ in 1 2 3; do
 	await sleeping
-	evict
+	evict "$turns" "$pod"
 done
 await answered "gave up after 3 attempts"
 

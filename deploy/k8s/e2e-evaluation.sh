@@ -5,7 +5,7 @@
 readme() { sed -n '/^## Evaluate/,/^## /{/Or load them/,/ErrImageNeverPull/d; s/^       //p;}' charts/apiary/README.md; }
 # rejected succeeds if doctor fails, and its only errors are the evaluation mode's published keys.
 rejected() {
-	! k exec operator -- /service doctor --strict --ingest apiary-ingest-peers:7401 >"$work/doctor.log" 2>&1 &&
+	! k exec operator -- /service doctor --strict --ingest apiary-ingest:7401 >"$work/doctor.log" 2>&1 &&
 		[ "$(grep -o '^ERROR [a-z-]*' "$work/doctor.log" | sort -u)" = "ERROR keys" ]
 }
 # replaced succeeds if all ingest pods have the same settings.
@@ -41,7 +41,7 @@ browser owner "$(find_link <"$work/output.log")"
 
 step "check the network policies, and that doctor rejects the evaluation mode"
 check_policies
-sed "s|IMAGE|$(image apiary)|" deploy/k8s/e2e-operator.yaml | k apply -f -
+start_operator
 await rejected
 grep -E '^(ERROR|WARNING|Checked)' "$work/doctor.log"
 

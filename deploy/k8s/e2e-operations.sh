@@ -11,7 +11,7 @@ in_pod() {
 	k exec operator -- env XDG_CONFIG_HOME=/data "APIARY_RELAY=ws://$host" APIARY_CONNECT=apiary-gateway:80 "$@"
 }
 client() { in_pod /service client "$@"; }
-operator() { k exec operator -- env "APIARY_AUTH_KEY=$operator_key" /service "$@" --ingest apiary-ingest-peers:7401; }
+operator() { k exec operator -- env "APIARY_AUTH_KEY=$operator_key" /service "$@" --ingest apiary-ingest:7401; }
 upgrade() { helm upgrade apiary charts/apiary -n "$namespace" --reset-then-reuse-values --wait "$@" >/dev/null; }
 communities() { upgrade --set-json "communities=$1"; }
 store_keys() { k create secret generic apiary-keys --from-file="$work/keys" --dry-run=client -o yaml | k apply -f - >/dev/null; }
@@ -32,7 +32,6 @@ refused() {
 }
 # lacks SERVICE PATTERN succeeds if a pod of the service has logged that a dependency is down for that reason.
 lacks() { k logs -l "app.kubernetes.io/component=$1" --tail -1 | grep -E -- "dependency is down.*$2" | tail -n 1; }
-set_postgres_url() { k patch secret apiary-evaluation -p "{\"data\": {\"postgres-url\": \"$(printf %s "$1" | base64 | tr -d '\n')\"}}"; }
 # signs_with PUBKEY fails unless the relay signs a new channel with that key.
 signs_with() {
 	local id=c$RANDOM
@@ -46,8 +45,7 @@ step "install the evaluation, and post a file"
 create_namespaces "$namespace"
 helm install "${chart[@]}" -f charts/apiary/ci/evaluation-values.yaml \
 	--set-json 'communities=[{"host": "old.localhost", "access": "open"}]' >/dev/null
-sed "s|IMAGE|$(image apiary)|" deploy/k8s/e2e-operator.yaml | k apply -f -
-k wait --for=condition=Ready --timeout=5m pod/operator
+start_operator
 await client channel create welcome
 in_pod sh -c 'echo minutes >/data/minutes.txt'
 client send welcome "an old message" --attach /data/minutes.txt

@@ -9,8 +9,7 @@ infrastructure=(infrastructure "$example/infrastructure" -n "$namespace"
 read -ra nats_chart <<<"${NATS_CHART:-nats --repo https://nats-io.github.io/k8s/helm/charts --version 2.14.2}"
 
 client() { k exec clients -- /service client "$@" --relay wss://team.example; }
-operator() { k exec clients -- /service "$@" --ingest apiary-ingest-peers:7401; }
-pods() { k get pods -l "app.kubernetes.io/component in ($1)" "${@:2}"; }
+operator() { k exec clients -- /service "$@" --ingest apiary-ingest:7401; }
 # replicas SERVICE N succeeds if the service has exactly N pods and all are ready.
 replicas() {
 	[ "$(pods "$1" -o name | wc -l)" -eq "$2" ] &&
@@ -22,10 +21,6 @@ balanced() {
 		awk '$1 == "SERVICE" {for (i = 1; i <= NF; i++) if ($i == "CONNS") c = i}
 			$1 == "gateway" {n++; sum += $c; if ($c > max) max = $c}
 			END {exit !(n == 4 && sum >= 300 && max <= 0.35 * sum)}' "$work/status.log"
-}
-connected() {
-	kill -0 "$load" 2>/dev/null || fail "the clients exited"
-	grep -q 'subscribers connected' "$work/load.log"
 }
 # Dex sends no auth_time.
 doctor() { operator doctor --strict --ignore=auth-time --relay wss://team.example >"$work/doctor.log" 2>&1; }
@@ -90,14 +85,8 @@ await answered 'product 42'
 kubectl delete -f "$work/agent.yaml"
 
 step "connect 300 sockets and wait for the autoscaler to add fanout pods"
-GOOS=linux GOARCH=$(k exec clients -- dpkg --print-architecture) CGO_ENABLED=${CGO_ENABLED:-0} \
-	go build -o "$work/chaos" ./tools/chaos
-k exec -i clients -- sh -c 'cat >/tmp/chaos && chmod +x /tmp/chaos' <"$work/chaos"
 await replicas fanout 1
-k exec clients -- sh -c 'echo $$ >/tmp/pid; exec /tmp/chaos watch --url ws://chat.example \
-	--connect apiary-gateway:80 --subscribers 300 --private 2 --mixed --seconds 2400' >"$work/load.log" 2>&1 &
-load=$!
-await connected
+start_load clients chat.example 300
 if [ -n "$(k get hpa apiary-fanout -o 'jsonpath={.spec.metrics[*].resource.name}')" ]; then
 	# These clients use so little CPU that no fixed target separates idle from busy on every machine.
 	release+=(--set fanout.autoscaling.targetCPU=2)
@@ -138,9 +127,7 @@ await replicas fanout 1
 step verify
 selftest
 if pods $services -o 'jsonpath={..restartCount}' | grep -q '[1-9]'; then fail "a container restarted"; fi
-k exec clients -- sh -c 'kill -USR1 $(cat /tmp/pid)'
-wait "$load" || fail "the clients found a problem"
-cat "$work/load.log"
+finish_load
 
 step "back up"
 events "$work/before.jsonl"

@@ -5,7 +5,7 @@
 # usage: REGISTRY=HOST [TAG=dev] [ONLY=SCENARIO,...] [KEEP=1] [GATEWAY_CLASS=envoy] [NATS_CHART=PATH] e2e.sh [HELM FLAGS...]
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-scenarios=${ONLY:-evaluation,agents,policies,operations,production}
+scenarios=${ONLY:-evaluation,agents,policies,operations,evictions,drain,password,production,skaffold}
 export TAG=${TAG:-dev}
 unset MAKEFLAGS ONLY ARGS # they are not meant for "make images"
 
@@ -44,8 +44,10 @@ cleanup() {
 	fi
 	# shellcheck disable=SC2046 # one argument per port forward
 	kill $(jobs -p) 2>/dev/null || true
+	# shellcheck disable=SC2086 # one argument per node
+	[ -z "${cordoned:-}" ] || kubectl uncordon $cordoned >/dev/null
 	rm -rf "$work"
-	k delete pod clients --ignore-not-found --wait=false >/dev/null || true # stops the load even with KEEP
+	k delete pod "${load_pod:-clients}" --ignore-not-found --wait=false >/dev/null || true # stops the load even with KEEP
 	[ -n "${KEEP:-}" ] || kubectl delete "namespace,$admission" -l "apiary/e2e=$run" --wait=false >/dev/null
 }
 # forward SERVICE [LOCAL]:PORT starts a port forward, whose local port is then in $forwarded.
@@ -57,6 +59,46 @@ forward() {
 start_dex() {
 	k apply -f deploy/k8s/e2e-dex.yaml
 	k wait --for=condition=Ready --timeout=5m pod/dex
+}
+
+# pods SERVICE[,SERVICE...] [FLAGS...] lists pods. staying prints the names of those that are not terminating.
+pods() { k get pods -l "app.kubernetes.io/component in ($1)" "${@:2}"; }
+staying() { pods "$1" -o go-template='{{range .items}}{{if not .metadata.deletionTimestamp}}{{println .metadata.name}}{{end}}{{end}}'; }
+# evict NAMESPACE POD does to a pod what draining its node does. It fails if a disruption budget forbids that.
+evict() {
+	echo "{\"apiVersion\": \"policy/v1\", \"kind\": \"Eviction\", \"metadata\": {\"name\": \"$2\"}}" |
+		kubectl create --raw "/api/v1/namespaces/$1/pods/$2/eviction" -f - >/dev/null
+}
+set_postgres_url() { k patch secret apiary-evaluation -p "{\"data\": {\"postgres-url\": \"$(printf %s "$1" | base64 | tr -d '\n')\"}}"; }
+start_operator() {
+	sed "s|IMAGE|$(image apiary)|" deploy/k8s/e2e-operator.yaml | k apply -f -
+	k wait --for=condition=Ready --timeout=5m pod/operator
+}
+
+# start_load POD HOST SUBSCRIBERS runs "chaos watch" in a pod, because a port forward would end with its gateway.
+start_load() {
+	load_pod=$1
+	if ! k exec "$load_pod" -- test -x /tmp/chaos 2>/dev/null; then
+		GOOS=linux GOARCH=$(k exec "$load_pod" -- dpkg --print-architecture) CGO_ENABLED=${CGO_ENABLED:-0} \
+			go build -o "$bin/chaos" ./tools/chaos
+		k exec -i "$load_pod" -- sh -c 'cat >/tmp/chaos && chmod +x /tmp/chaos' <"$bin/chaos"
+	fi
+	: >"$work/load.log"
+	k exec "$load_pod" -- sh -c "echo \$\$ >/tmp/pid; exec /tmp/chaos watch --url ws://$2 --connect apiary-gateway:80 \
+		--subscribers $3 --private 2 --mixed --seconds 2400" >>"$work/load.log" 2>&1 &
+	load=$!
+	await load_connected
+}
+load_connected() {
+	kill -0 "$load" 2>/dev/null || fail "the clients exited"
+	grep -q 'subscribers connected' "$work/load.log"
+}
+# finish_load prints the clients' report, with its three pauses. It fails if they missed anything.
+finish_load() {
+	# shellcheck disable=SC2016 # the pod expands it
+	k exec "$load_pod" -- sh -c 'kill -USR1 $(cat /tmp/pid)'
+	wait "$load" || fail "the clients found a problem"
+	grep -v '^ *all ' "$work/load.log"
 }
 
 # mutate PATH VALUE [PATH VALUE]... makes the API server set fields of the new pods in the namespace $turns, and
@@ -100,7 +142,7 @@ harness_log() { k logs -l app.kubernetes.io/component=agent-probe --tail -1 "$@"
 
 [ -n "${REGISTRY:-}" ] || fail "set REGISTRY to a registry that you can push to, and that the nodes can pull from"
 for scenario in ${scenarios//,/ }; do
-	[ -e "deploy/k8s/e2e-$scenario.sh" ] || fail "ONLY must list some of evaluation, agents, policies, operations and production"
+	[ -e "deploy/k8s/e2e-$scenario.sh" ] || fail "ONLY names the unknown scenario $scenario; see deploy/k8s/verify.md"
 done
 echo "testing in the context $(kubectl config current-context)"
 admission=$(kubectl api-resources -o name | grep 'admissionpolic' | paste -sd , -)
