@@ -184,7 +184,11 @@ func triesTrash(x *oldTheft) {
 	x.exempt(stepup.Trash, x.request(http.MethodPut, blockPath(x.file), nil))
 	x.refused(x.request(http.MethodDelete, blockPath(x.file), nil))
 
-	// Neither a workflow nor a repository is a message.
+	// None of these is a message.
+	profile := x.command(x.owner, nostr.KindAgentProfile, nostrtest.Content(`{"channel_add_policy":"nobody"}`))
+	x.refused(x.method("banevent", profile.ID))
+	x.refused(x.method("banevent", x.command(x.owner, nostr.KindEmojiSet, nostrtest.Tag("d", "team")).ID))
+	x.refused(x.method("banevent", x.owner.Query(ofKinds(nostr.KindRelayMemberAdded))[0].ID))
 	workflow := x.owner.Query(ofKinds(nostr.KindWorkflow))[0]
 	x.refused(x.kind(nostr.KindDeleteEvent, x.inChannel(), eTag(workflow)))
 	repositories := byAuthor(x.key("owner"))

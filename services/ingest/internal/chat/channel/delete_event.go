@@ -201,10 +201,11 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 	}))
 }
 
-// RemovalExemption returns the exemption for a moderator who moves ev to the trash. ev may be nil. A command is not
-// a message, and removing one can stop a workflow or hide a repository.
+// RemovalExemption returns the exemption for a moderator who moves ev to the trash. ev may be nil. Commands,
+// replaceable state and the relay's records are not messages. Removing one can stop a workflow, take away the
+// community's emoji or hide who was added.
 func RemovalExemption(ev *nostr.Event) stepup.Exemption {
-	if ev == nil || kind.IsCommand(ev) {
+	if ev == nil || kind.IsCommand(ev) || !ev.Kind.IsRegular() || kind.Of(ev.Kind).Sender == kind.Relay {
 		return stepup.None
 	}
 	return stepup.Trash
