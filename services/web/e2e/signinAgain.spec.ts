@@ -9,7 +9,7 @@ import {
   signInAs,
   startProvider,
 } from "./company";
-import { button, chooseFromMenu, field, openAdmin, openAs, originOf, test } from "./fixtures";
+import { button, chooseFromMenu, field, openAdmin, openAs, originOf, submitDialog, test } from "./fixtures";
 import { startPushService } from "./pushService";
 
 const secretOf = (page: Page): Promise<string> =>
@@ -135,4 +135,14 @@ test("an admin with an old session signs in again, and the action finishes", asy
     cli.run("settings", "description=Terminal");
   });
   provider.stop();
+
+  await test.step("a ban for a week needs no provider", async () => {
+    ageSessions(origin);
+    await page.goto(origin);
+    await openAdmin(page, "Members");
+    await chooseFromMenu(button(page, "Manage Grace Lovelace"), "Ban for a week");
+    await check(page, "ban-for-a-week", "They keep their role and channels");
+    await submitDialog(page, "Ban for a week");
+    await expect(page.getByText("Grace Lovelace was banned for a week.")).toBeVisible();
+  });
 });

@@ -157,6 +157,7 @@ function MemberMenu({ person }: { person: Profile }) {
             </Menu.Item>
           ))}
         <Menu.Item onClick={() => openTimeout(person)}>Time out</Menu.Item>
+        <Menu.Item onClick={() => confirmWeekBan(person)}>Ban for a week</Menu.Item>
         <Menu.Item onClick={() => openReplaceKey(person)}>Replace key</Menu.Item>
         {allowsTakeover && <Menu.Item onClick={() => openTakeOver(person)}>Take over</Menu.Item>}
         {role && !isClosed && <Menu.Item onClick={() => confirmRemove(person)}>Remove</Menu.Item>}
@@ -203,6 +204,32 @@ function confirmRemove({ name, pubkey }: Profile) {
     submit: "Remove",
     destructive: true,
     onSubmit: () => publish(Kind.RelayRemoveMember, [["p", pubkey]]),
+  });
+}
+
+const weekSeconds = 7 * 24 * 60 * 60;
+
+/** Unlike an endless ban, this needs no recent sign-in, so it works while the identity provider is down. */
+function confirmWeekBan({ name, pubkey }: Profile) {
+  openForm({
+    title: `Ban ${name} for a week?`,
+    body: (
+      <>
+        They will lose access immediately, and their sessions, tokens and agents will be revoked. They keep
+        their role and channels.
+        <TextInput name="reason" label="Reason" data-autofocus />
+      </>
+    ),
+    submit: "Ban for a week",
+    destructive: true,
+    onSubmit: async (field) => {
+      await publish(Kind.Ban, [
+        ["p", pubkey],
+        ["expiration", String(now() + weekSeconds)],
+        ["reason", field("reason")],
+      ]);
+      showSuccess(`${name} was banned for a week.`);
+    },
   });
 }
 
