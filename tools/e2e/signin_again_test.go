@@ -53,10 +53,10 @@ func countsFromAuthTime(co *company) {
 	// What an issuer has sent outlasts its settings, and says nothing about another issuer.
 	first := co.provider
 	co.provider = oidctest.New(co)
-	co.configure(func(*api.Provider) {})
+	co.configure(func(p *api.Provider) { p.ConfirmIssuer = p.Issuer })
 	require.NoError(co, errOf(co.export(co.sessionWith("bob", oidctest.Claims{}).Client)))
 	co.provider = first
-	co.configure(func(*api.Provider) {})
+	co.configure(func(p *api.Provider) { p.ConfirmIssuer = p.Issuer })
 	co.requireNoExport(co.sessionWith("bob", oidctest.Claims{}))
 
 	previousRelease := co.sessionWith("bob", authenticated(0))
