@@ -34,7 +34,8 @@ var (
 		Pattern: "PUT /api/agents/{agent}", Service: Ingest, Caller: Member, MaxBody: 96 << 10,
 	})
 	// ReplaceAgentToken revokes an agent's runner credential and returns a new credential. Only the
-	// agent's owner may call it.
+	// agent's owner may call it. A session needs a sign-in within the last hour if the agent is in a channel that
+	// its owner cannot read.
 	ReplaceAgentToken = define[AgentRef, Agent](Route{
 		Pattern: "POST /api/agents/{agent}/token", Service: Ingest, Caller: Member,
 	})

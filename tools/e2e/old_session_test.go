@@ -59,6 +59,27 @@ func administersForAnHour(co *company) {
 	co.requireOld(co.rename(olga)) // a new sign-in must not refresh a thief's copy
 }
 
+func gainsNoChannelOfItsAgent(co *company) {
+	ctx := co.Context()
+	owner := co.as(co.owner)
+	thief := co.sessionAs("olga", "admin")
+	settings := api.AgentSettings{Name: "Scribe", Anyone: true}
+	agent, err := api.CreateAgent.Call(ctx, thief, api.AgentRequest{AgentSettings: settings})
+	require.NoError(co, err)
+	run := func(by api.Client) error {
+		return errOf(api.ReplaceAgentToken.Call(ctx, by, api.AgentRef{Agent: agent.PubKey}))
+	}
+	vault := mustPost(co.T, owner, sdk.CreateChannel(sdk.ChannelOptions{Name: "vault", Private: true})).Channel
+	co.ageSessions(72 * time.Hour)
+	require.NoError(co, run(thief), "running one's own agent is a member's work")
+
+	mustPost(co.T, owner, sdk.AddMember(vault, agent.PubKey, "bot"))
+	co.requireOld(run(thief))
+	require.NoError(co, run(co.session("olga", "laptop")))
+	mustPost(co.T, owner, sdk.AddMember(vault, thief.PubKey(), "member"))
+	require.NoError(co, run(thief))
+}
+
 func gainsNoPrivateChannel(co *company) {
 	ctx := co.Context()
 	owner := co.as(co.owner)

@@ -45,6 +45,7 @@ func TestSessions(t *testing.T) {
 		"revokes one device alone":              revokesOneDevice,
 		"administers for an hour":               administersForAnHour,
 		"gains no private channel when old":     gainsNoPrivateChannel,
+		"adds no channel through its agent":     gainsNoChannelOfItsAgent,
 		"carries its person's own signature":    acceptsOwnSignature,
 		"moderates while the provider is down":  moderatesWhileProviderIsDown,
 		"has a maximum age":                     hasMaximumAge,

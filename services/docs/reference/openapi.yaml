@@ -132,7 +132,7 @@ paths:
       operationId: ReplaceAgentToken
       tags: [agent]
       summary: Revokes an agent's runner credential and returns a new credential
-      description: 'Only the agent''s owner may call it. Caller: member.'
+      description: 'Only the agent''s owner may call it. A session needs a sign-in within the last hour if the agent is in a channel that its owner cannot read. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: agent

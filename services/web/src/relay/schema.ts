@@ -159,7 +159,7 @@ export interface paths {
         put?: never;
         /**
          * Revokes an agent's runner credential and returns a new credential
-         * @description Only the agent's owner may call it. Caller: member.
+         * @description Only the agent's owner may call it. A session needs a sign-in within the last hour if the agent is in a channel that its owner cannot read. Caller: member.
          */
         post: operations["ReplaceAgentToken"];
         delete?: never;

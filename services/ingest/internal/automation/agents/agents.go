@@ -364,8 +364,33 @@ func (s *Server) replaceToken(ctx context.Context, c httpapi.Caller, in api.Agen
 		if err := checkOwner(ctx, tx.Reader, in.Agent); err != nil {
 			return "", err
 		}
+		if err := checkReach(ctx, tx, in.Agent); err != nil {
+			return "", err
+		}
 		return s.authorize(ctx, tx, c, in.Agent)
 	})
+}
+
+// sqlReachesFurther is true if agent $2 is in a channel that is hidden from key $3.
+var sqlReachesFurther = stmt.Query3[tenant.ID, nostr.PubKey, nostr.PubKey, bool](`
+SELECT EXISTS (SELECT FROM ingest.channel_members m CROSS JOIN ingest.channels_by_id($1, m.channel_id) AS ch
+    WHERE m.community_id = $1 AND m.pubkey = $2 AND `+access.SeesChannel("$1", "ch", "$3")+` IS NOT TRUE OFFSET 0)`,
+	stmt.Uses("channel_members_pubkey"))
+
+var errOldRunner = fault.New(fault.Restricted, "sign in again to run an agent that reads more than you do").
+	WithCode(errcode.RecentSignInRequired)
+
+// checkReach keeps an old session from gaining a private channel: whoever runs an agent reads what its turns read.
+func checkReach(ctx context.Context, tx *txn.Tx, agent nostr.PubKey) error {
+	further, err := sqlReachesFurther(tx.Community, agent, tx.Actor).One(ctx, tx.Conn)
+	if err != nil || !further {
+		return err
+	}
+	err = tx.CheckSignIn(ctx, stepup.None)
+	if errors.Is(err, stepup.ErrRequired) {
+		return errOldRunner
+	}
+	return err
 }
 
 func (s *Server) revoke(ctx context.Context, c httpapi.Caller, in api.AgentRef) (api.Empty, error) {
