@@ -148,7 +148,8 @@ test("a leaver is marked, and cannot be written to", async ({ owner, newPage }) 
   await say(page, "Good luck!");
   await openAdmin(page, "Members");
   await button(page, "Manage Ben Ortiz").click();
-  await expect(page.getByRole("menuitem", { name: /Remove|Ban|Offboard/ })).toHaveText(["Offboard"]);
+  const waysOut = page.getByRole("menuitem", { name: /Remove|Ban|Offboard/ });
+  await expect(waysOut).toHaveText(["Ban for a week", "Offboard"]);
   await page.getByRole("menuitem", { name: "Offboard" }).click();
   await submitDialog(page, "Offboard");
   await page.reload();
