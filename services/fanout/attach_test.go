@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -200,6 +199,6 @@ func TestAttach_LimitsHandles(t *testing.T) {
 func TestAttach_RequiresAPositionAndAKnownCommand(t *testing.T) {
 	t.Parallel()
 	_, err := parseSubscribe(subscribe(1, "hive", chats, after(nil)).GetSubscribe())
-	assert.EqualError(t, err, "position is required")
-	assert.Equal(t, fault.Unsupported, fault.ReasonOf(new(receiver).execute([]*fanoutv1.Command{{}})))
+	require.EqualError(t, err, "position is required")
+	require.Equal(t, fault.Unsupported, fault.ReasonOf(new(receiver).execute([]*fanoutv1.Command{{}})))
 }

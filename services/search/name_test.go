@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -175,6 +174,6 @@ func TestHasIdentifier_ComparesTheWholeIdentifier(t *testing.T) {
 		`{"nip05":"alice@other.example"}`:          false,
 		`{"nip05":"alice@acme.example","nip05":1}`: false,
 	} {
-		assert.Equal(t, want, hasIdentifier(&nostr.Event{Content: content}, "alice", "acme.example"), content)
+		require.Equal(t, want, hasIdentifier(&nostr.Event{Content: content}, "alice", "acme.example"), content)
 	}
 }

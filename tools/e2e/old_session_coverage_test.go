@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -120,19 +119,19 @@ func (x *oldTheft) refused(a act) {
 	x.Helper()
 	err := x.try(a)
 	if rejected, ok := errors.AsType[*client.RejectedError](err); ok {
-		assert.Equal(x, errcode.RecentSignInRequired, rejected.Code, "%s: %v", a.operations, err)
+		require.Equal(x, errcode.RecentSignInRequired, rejected.Code, "%s: %v", a.operations, err)
 	} else { // SCIM's errors have no code
-		assert.Contains(x, a.operations[0], api.SCIMPath, "%s: %v", a.operations, err)
-		assert.ErrorIs(x, err, sdk.ErrDenied, a.operations)
+		require.Contains(x, a.operations[0], api.SCIMPath, "%s: %v", a.operations, err)
+		require.ErrorIs(x, err, sdk.ErrDenied, a.operations)
 	}
-	assert.NoError(x, a.send(x.thief), a.operations)
+	require.NoError(x, a.send(x.thief), a.operations)
 }
 
 // exempt requires that the old session succeeds. The exemption says why it may.
 func (x *oldTheft) exempt(e stepup.Exemption, a act) {
 	x.Helper()
 	require.NotEqual(x, stepup.None, e)
-	assert.NoError(x, x.try(a), a.operations)
+	require.NoError(x, x.try(a), a.operations)
 }
 
 // A new route, command or NIP-86 method must refuse an old session, use an exemption, or be in needsNoRole.

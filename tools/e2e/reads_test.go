@@ -436,6 +436,7 @@ func testInvalidReads(t *testing.T, c *e2e.Cluster) {
 }
 
 func testEditedMention(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
 	f := newReadFixture(t, c)
 	inbox := &sdk.Inbox{Since: time.Now().Add(-time.Minute).Unix()}
 	hidden := f.say(f.toSam())

@@ -41,7 +41,8 @@ func TestNewPool_LogsInWithTheFilesCurrentPassword(t *testing.T) {
 	require.NoError(t, os.WriteFile(rules, []byte("local all postgres trust\nlocal all all scram-sha-256\n"), 0o600))
 	exec(`CREATE USER app PASSWORD 'first'; CREATE USER other PASSWORD 'third'; SELECT pg_reload_conf()`)
 	wrong := pool(t, server+"&user=app&password=wrong", "").Config()
-	require.Eventually(t, func() bool { return postgres.Probe(t.Context(), wrong) != nil }, time.Minute, 10*time.Millisecond)
+	isRefused := func() bool { return postgres.Probe(t.Context(), wrong) != nil }
+	require.Eventually(t, isRefused, time.Minute, 10*time.Millisecond)
 
 	cfg, _, write := fromFile(t, server+"&user=app&password=first")
 	p, err := postgres.NewPool(t.Context(), cfg, postgres.PoolOptions{})

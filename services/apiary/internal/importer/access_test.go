@@ -77,6 +77,7 @@ func TestImport_GivesNoAccessThatTheSourceDidNot(t *testing.T) {
 }
 
 func testImportRefusals(t *testing.T, relay importertest.Relay) {
+	t.Helper()
 	trusted := "--source-key " + hexKey("source")
 	channel := signed(t, "source", nostr.KindChannelMetadata, "", "d a")
 	buzzChannel := signed(t, "source", nostr.KindChannelMetadata, "", "d a", "closed", "t stream")
@@ -102,6 +103,7 @@ func testImportRefusals(t *testing.T, relay importertest.Relay) {
 }
 
 func testImportRestrictions(t *testing.T, relay importertest.Relay) {
+	t.Helper()
 	relay.Create(t, "moved.example", "closed")
 	flags := "--members --source-key " + hexKey("source")
 	members := signed(t, "source", nostr.KindRelayMembers, "", "access closed", "banned "+hexKey("mal")+" 0",
@@ -134,6 +136,7 @@ func testImportRestrictions(t *testing.T, relay importertest.Relay) {
 }
 
 func testImportLimitsLinesAndRequests(t *testing.T, relay importertest.Relay) {
+	t.Helper()
 	line := func(size int) string { return strings.Repeat("x", size) + "\n" }
 	input := string(nostrtest.Raw(signed(t, "ann", nostr.KindText, ""))) + "\n" +
 		line(maxLineBytes+1) + strings.Repeat(line(batchBytes), 2)
@@ -161,12 +164,14 @@ func testImportLimitsLinesAndRequests(t *testing.T, relay importertest.Relay) {
 }
 
 func testSlackNeedsAClosedCommunity(t *testing.T, relay importertest.Relay) {
+	t.Helper()
 	var cmd Slack
 	relay.Parse(t, &cmd, "open.example", os.DevNull, "--media", relay.Ingest, "--work-dir", t.TempDir())
 	require.ErrorContains(t, cmd.Run(t.Context(), quiet), "the source may have been closed")
 }
 
 func testFilesEndAnonymousDownloads(t *testing.T, relay importertest.Relay) {
+	t.Helper()
 	var flags DestinationFlags
 	relay.Parse(t, &flags, "open.example", "--media", relay.Ingest, "--work-dir", t.TempDir())
 	require.NoError(t, flags.Open(t.Context(), quiet, func(d *Destination) error {
@@ -189,6 +194,7 @@ func newSync(t *testing.T, relay importertest.Relay, host, url string) *Sync {
 }
 
 func testSyncPushesNoClosedCommunity(t *testing.T, relay importertest.Relay) {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	err := newSync(t, relay, "closed.example", "ws://"+relay.Gateway).Run(ctx, quiet)
@@ -196,6 +202,7 @@ func testSyncPushesNoClosedCommunity(t *testing.T, relay importertest.Relay) {
 }
 
 func testSyncWithholdsPrivateEvents(t *testing.T, relay importertest.Relay) {
+	t.Helper()
 	relay.Create(t, "mirrored.example", "open")
 	public := signed(t, "ann", nostr.KindText, "for everyone")
 	private := signed(t, "ann", nostr.KindChat, "for the channel", "h plans")

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -119,7 +118,7 @@ func TestExplain_TellsTheOperatorWhy(t *testing.T) {
 		communities.ErrPrimaryHost:      communities.ErrPrimaryHost.Error(),
 		membership.ErrBanned:            "lift the ban first",
 	} {
-		assert.Contains(t, fault.Message(communities.Explain(err)), want)
+		require.Contains(t, fault.Message(communities.Explain(err)), want)
 	}
 }
 
@@ -128,6 +127,6 @@ func TestResolve_RefusesMalformedReferences(t *testing.T) {
 		"malformed community id": {CommunityID: "junk"}, "malformed host": {Host: "a b"}, "is required": {},
 	} {
 		_, err := communities.New(nil, 0).Resolve(t.Context(), ref)
-		assert.ErrorContains(t, err, want)
+		require.ErrorContains(t, err, want)
 	}
 }

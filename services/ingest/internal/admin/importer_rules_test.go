@@ -171,6 +171,7 @@ func importWorkflows(t *testing.T, f importFixture) {
 }
 
 func importAgents(t *testing.T, f importFixture) {
+	t.Helper()
 	owned := func(agent, owner string) *importerv1.Record {
 		r := newRecord(importerv1.RecordType_RECORD_TYPE_AGENT, hexKey(agent))
 		r.User = storetest.Key(owner)

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -271,12 +270,12 @@ func TestTakeover_IsOnlyOfAPersonAndForAModerator(t *testing.T) {
 	f := newSettledTeam(t)
 	f.Set(`{"allow_takeover":true}`)
 	f.addAuthor("author")
-	assert.Contains(t, f.takeOver("owner", "author", "admin").Message, "cannot be taken over")
-	assert.Contains(t, f.takeOver("owner", "bob", "carol").Message, "only an owner or admin can take over")
+	require.Contains(t, f.takeOver("owner", "author", "admin").Message, "cannot be taken over")
+	require.Contains(t, f.takeOver("owner", "bob", "carol").Message, "only an owner or admin can take over")
 	require.NoError(t, f.Attest(f.Community, "bot", "carol", time.Time{}))
 	f.PutMember(f.Community, "bot", policy.RoleAdmin)
-	assert.Contains(t, f.takeOver("owner", "bob", "bot").Message, "only an owner or admin can take over")
+	require.Contains(t, f.takeOver("owner", "bob", "bot").Message, "only an owner or admin can take over")
 	require.Equal(t, keytransfer.Pending, f.replace("owner", "carol", "new"))
 	require.Equal(t, transferred("new"), f.replace("admin", "carol", "new"))
-	assert.Contains(t, f.takeOver("owner", "carol", "admin").Message, "replaced")
+	require.Contains(t, f.takeOver("owner", "carol", "admin").Message, "replaced")
 }

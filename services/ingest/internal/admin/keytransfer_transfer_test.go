@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -342,6 +341,6 @@ func TestArchiveRequest_RefusesMalformedTransfers(t *testing.T) {
 			nostrtest.Kind(nostr.KindIdentityArchiveRequest), nostrtest.Tag("-"), storetest.P("bob"),
 		}
 		_, v := storetest.Check(nostrtest.Event(t, "owner", append(request, opts...)...))
-		assert.Contains(t, v.Message, want)
+		require.Contains(t, v.Message, want)
 	}
 }

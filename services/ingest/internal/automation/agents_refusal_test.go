@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -77,9 +76,9 @@ func TestNotice_NeverReachesAChannelThatReusesTheID(t *testing.T) {
 func TestWrite_GetsTheChecksOfAnyEvent(t *testing.T) {
 	t.Parallel()
 	f, agent, turn, h := converse(t)
-	assert.ErrorContains(t, turn.write(agent, h, "forged", nostr.Tag{kind.WebhookTag, "CI"}), "only the relay may set")
+	require.ErrorContains(t, turn.write(agent, h, "forged", nostr.Tag{kind.WebhookTag, "CI"}), "only the relay may set")
 	tags := slices.Repeat([]nostr.Tag{{"t", "a"}}, wire.DefaultLimits().Tags)
-	assert.ErrorContains(t, turn.write(agent, h, "unreadable", tags...), "tags")
+	require.ErrorContains(t, turn.write(agent, h, "unreadable", tags...), "tags")
 
 	result := api.TurnResult{Turn: turn.ID, Text: "the answer", Attachments: [][]string{{"imeta", "junk"}}}
 	_, err := api.FinishTurn.Call(t.Context(), turn.runner, result)
@@ -104,24 +103,24 @@ func TestApproval_RefusesOtherCallersAndUnknownNames(t *testing.T) {
 	model, err := f.Bearer(turn.Token)
 	require.NoError(t, err)
 	_, err = api.RequestPushApproval.Call(t.Context(), turn.runner, api.PushApprovalRequest{Repository: "site"})
-	assert.ErrorContains(t, err, "requires a turn's credential")
+	require.ErrorContains(t, err, "requires a turn's credential")
 	_, err = api.RequestPushApproval.Call(t.Context(), model, api.PushApprovalRequest{Repository: "\x00"})
-	assert.ErrorContains(t, err, "repository not found")
+	require.ErrorContains(t, err, "repository not found")
 	_, err = api.AwaitApproval.Call(t.Context(), model, api.TurnApprovalRef{ID: turn.Prompt.String()})
-	assert.ErrorContains(t, err, "approval not found")
+	require.ErrorContains(t, err, "approval not found")
 }
 
 func TestAgents_RefuseChangesToUnknownAndTimedOutAgents(t *testing.T) {
 	t.Parallel()
 	f := newAgentsFixture(t)
 	_, err := api.RevokeAgent.Call(t.Context(), f.As("alice"), api.AgentRef{Agent: nostrtest.PubKey("bob")})
-	assert.ErrorContains(t, err, "agent not found")
+	require.ErrorContains(t, err, "agent not found")
 
 	agent := f.create("bob", api.AgentSettings{Name: "Helper"})
 	until := time.Now().Add(time.Hour)
 	f.MustSend("alice", nostr.KindTimeout, "", mention(agent), storetest.Expiration(until))
 	_, err = api.ReplaceAgentToken.Call(t.Context(), f.As("bob"), api.AgentRef{Agent: agent.PubKey})
-	assert.ErrorContains(t, err, policy.TimedOut(until.Unix()).Message)
+	require.ErrorContains(t, err, policy.TimedOut(until.Unix()).Message)
 }
 
 func TestClaim_EndsATurnThatMustNotRun(t *testing.T) {
@@ -165,11 +164,11 @@ func TestPrompt_GetsALimitedNumberOfRefusals(t *testing.T) {
 	agent := f.create("alice", api.AgentSettings{Name: "Helper"}, "general")
 	root := f.MustSend("carol", nostr.KindChat, "general", mention(agent))
 	f.MustSend("carol", nostr.KindChat, "general", mention(agent), nostrtest.Tag(nostr.ReplyTag(root.ID.String())...))
-	assert.Len(t, f.said("general", "not allowed"), 1, "a thread is told once")
+	require.Len(t, f.said("general", "not allowed"), 1, "a thread is told once")
 	for range limit + 1 {
 		f.MustSend("bob", nostr.KindChat, "general", mention(agent))
 	}
-	assert.Len(t, f.said("general", "not allowed"), 1+limit)
+	require.Len(t, f.said("general", "not allowed"), 1+limit)
 }
 
 func TestHandoff_WaitsOnlyOncePerChain(t *testing.T) {

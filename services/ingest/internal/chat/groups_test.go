@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -226,6 +225,6 @@ func TestGroups_SummarizeALargeChange(t *testing.T) {
 		return groups.Add(t.Context(), tx, design, keys)
 	})
 	require.NoError(t, err)
-	assert.Equal(t, 1, len(f.AuditRecords())-records)
-	assert.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.group_syncs WHERE pubkeys IS NULL`), "everybody is queued")
+	require.Equal(t, 1, len(f.AuditRecords())-records)
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.group_syncs WHERE pubkeys IS NULL`), "everybody is queued")
 }

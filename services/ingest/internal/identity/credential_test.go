@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -169,12 +168,12 @@ func TestCredentials_RefuseWhatDoesNotExist(t *testing.T) {
 	logins := &oauth.Server{DB: f.Events, Credentials: f.Credentials}
 	owner := storetest.Client(t, f.Caller("owner"), f.Credentials.Handle, logins.Handle)
 	_, err := api.EndSession.Call(ctx, owner, api.Empty{})
-	assert.ErrorContains(t, err, "requires a session")
+	require.ErrorContains(t, err, "requires a session")
 	_, err = api.GetLogin.Call(ctx, owner, api.LoginRef{Code: "AAAA-AAAA"})
-	assert.Equal(t, fault.NotFound, fault.ReasonOf(err))
-	assert.NoError(t, f.Events.Precheck(ctx, f.Community, nostr.PubKey{}, func(r txn.Reader) error {
+	require.Equal(t, fault.NotFound, fault.ReasonOf(err))
+	require.NoError(t, f.Events.Precheck(ctx, f.Community, nostr.PubKey{}, func(r txn.Reader) error {
 		keeps, err := credential.KeepsSources(ctx, r, "no such turn")
-		assert.False(t, keeps)
+		require.False(t, keeps)
 		return err
 	}))
 }

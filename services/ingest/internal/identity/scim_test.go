@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -169,6 +168,6 @@ func TestSCIM_RefusesMalformedRequests(t *testing.T) {
 		"too large":              {f.patch(addHire + strings.Repeat(" ", 1<<20)), "invalidSyntax"},
 		"no operations":          {f.patch(), "invalidSyntax"},
 	} {
-		assert.Contains(t, tc.got.Body.String(), tc.want, name)
+		require.Contains(t, tc.got.Body.String(), tc.want, name)
 	}
 }

@@ -194,10 +194,11 @@ func TestUpload_EnforcesQuotas(t *testing.T) {
 	bob.delete("first").is(204)
 	usage, err := f.catalog.Usage(t.Context(), communities[openHost])
 	require.NoError(t, err)
-	require.Equal(t, blossom.Usage{Blobs: 2, Bytes: 2 * block, Quota: 3 * block, WaitingBytes: block, Keys: []blossom.Usage{
+	keys := []blossom.Usage{
 		{PubKey: alice.id().PubKey, Blobs: 2, Bytes: 2 * block, Quota: 2 * block},
 		{PubKey: bob.id().PubKey, Blobs: 1, Bytes: block, Quota: 2 * block},
-	}}, usage)
+	}
+	require.Equal(t, blossom.Usage{Blobs: 2, Bytes: 2 * block, Quota: 3 * block, WaitingBytes: block, Keys: keys}, usage)
 	require.Len(t, f.collect(), 3)
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -90,14 +89,14 @@ func (r *replicated) checkStandbyAsPrimary(t *testing.T, standby *pgxpool.Pool) 
 	observe := func(*plan.Plan, time.Duration, int) {}
 	rows, _ := plan.Rows(&nostr.Filter{}, r.reader, 1, 1<<20)
 	_, _, err := s.Query(t.Context(), r.reader, nil, []plan.Plan{rows}, observe)
-	assert.ErrorIs(t, err, errStandby, "query")
+	require.ErrorIs(t, err, errStandby, "query")
 	keys, _ := plan.Keys(&nostr.Filter{}, r.reader, 1)
 	_, _, err = s.Keys(t.Context(), keys, observe)
-	assert.ErrorIs(t, err, errStandby, "walk")
+	require.ErrorIs(t, err, errStandby, "walk")
 	_, err = s.Heads(t.Context(), []int64{int64(r.reader.Community)})
-	assert.ErrorIs(t, err, errStandby, "heads")
+	require.ErrorIs(t, err, errStandby, "heads")
 	_, _, err = s.Log(t.Context(), r.reader.Community, commitlog.Position{})
-	assert.ErrorIs(t, err, errStandby, "log")
+	require.ErrorIs(t, err, errStandby, "log")
 }
 
 func TestReplica_IsFreshOrBypassed(t *testing.T) {

@@ -59,7 +59,7 @@ func Start(t *testing.T) Relay {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		<-done
+		<-done //nolint:errcheck // the end of the test stops the relay
 		relay.Close()
 		require.NoError(t, os.RemoveAll(dir))
 	})

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
@@ -193,15 +192,15 @@ func TestDepartures_AreLimited(t *testing.T) {
 	s.Now = func() time.Time { return start }
 	s.queueDepartureLocked(departure{})
 	s.queueDepartureLocked(departure{})
-	assert.Zero(t, len(s.departures)-maxDepartures)
+	require.Zero(t, len(s.departures)-maxDepartures)
 
 	for community := range tenant.ID(maxDepartures - 1) {
 		s.lastDeparture[userKey{community: community}] = start.Unix()
 	}
 	s.prune()
-	assert.Contains(t, s.lastDeparture, userKey{})
+	require.Contains(t, s.lastDeparture, userKey{})
 	s.lastDeparture[alice] = start.Unix()
 	s.prune()
 	_, kept := s.lastDeparture[alice]
-	assert.False(t, kept)
+	require.False(t, kept)
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/oauth2"
 
@@ -72,6 +71,6 @@ func TestNormalize_RefusesMalformedSettings(t *testing.T) {
 	} {
 		p := &api.Provider{Issuer: "https://id.example", ClientID: "apiary"}
 		spoil(p)
-		assert.ErrorContains(t, normalize(p), want)
+		require.ErrorContains(t, normalize(p), want)
 	}
 }
