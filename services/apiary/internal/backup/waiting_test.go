@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
+// deleteAllWaiting also consumes the relay-wide audit records of the deletions, as the audit service would.
 func (r testRelay) deleteAllWaiting() {
 	r.t.Helper()
 	shares, err := r.Waiting(r.t.Context())
@@ -21,6 +22,8 @@ func (r testRelay) deleteAllWaiting() {
 		require.NoError(r.t, err)
 		require.EqualValues(r.t, share.Objects, deleted)
 	}
+	r.exec(`DELETE FROM commitlog.audit_records
+		WHERE community_id = 0 AND position('` + actionDeleted + `' IN records) > 0`)
 }
 
 func TestDeleteWaiting_RefusesOnACopyThatHasJustStarted(t *testing.T) {
