@@ -10,7 +10,8 @@ import (
 func TestChooseAccount_RefusesDataOfRoot(t *testing.T) {
 	t.Parallel()
 	_, err := chooseAccount("/")
-	require.ErrorContains(t, err, "/ belongs to root")
+	require.Error(t, err)
+	require.Regexp(t, "^/ belongs to (user )?root", err.Error()) // root and other users get different advice
 }
 
 func TestCheckTraversable_NamesTheDirectoryThatIsClosed(t *testing.T) {
