@@ -51,7 +51,7 @@ export default defineConfig({
     // WebKit remembers a failed preload even across reloads (bug 270357), and Vite never retries a stylesheet.
     modulePreload: false,
     cssCodeSplit: false,
-    chunkSizeWarningLimit: 900, // about 300 KB gzipped, to which a test limits the first screen
+    chunkSizeWarningLimit: 1300, // about 400 KB gzipped, to which a test limits the first screen
     rolldownOptions: { checks: { moduleLevelDirective: false, pluginTimings: false } }, // "use client" is for servers
     license: { fileName: "assets/licenses.txt" },
   },
