@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -44,7 +44,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -60,7 +60,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -76,7 +76,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -92,7 +92,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -108,7 +108,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/communities.yaml
@@ -125,7 +125,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 data:
   communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"open.example\"}]}"
 ---
@@ -142,7 +142,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -166,7 +166,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -190,7 +190,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_AUDIT_FALLBACK: "apiary-audit:7404"
@@ -224,7 +224,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -247,7 +247,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DATA: "/data"
@@ -272,7 +272,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -294,7 +294,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
@@ -318,7 +318,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
   annotations:
     helm.sh/resource-policy: keep
 spec:
@@ -339,7 +339,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   type: ClusterIP
   selector:
@@ -363,7 +363,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -389,7 +389,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -412,7 +412,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -438,7 +438,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -461,7 +461,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -487,7 +487,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -513,7 +513,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -537,7 +537,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   selector:
     apiary/revision: b19bf8b74c9df716
@@ -561,7 +561,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -587,7 +587,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -610,7 +610,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -636,7 +636,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -659,7 +659,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -685,7 +685,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -707,7 +707,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -832,7 +832,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -944,7 +944,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1055,7 +1055,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1181,7 +1181,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1310,7 +1310,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1435,7 +1435,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1560,7 +1560,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   activeDeadlineSeconds: 21600
   backoffLimit: 10
@@ -1633,7 +1633,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   activeDeadlineSeconds: 21600
   backoffLimit: 10
@@ -1691,7 +1691,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
 spec:
   parentRefs:
     - name: public
@@ -1717,7 +1717,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
     release: prometheus
 spec:
   jobLabel: app.kubernetes.io/component
@@ -1748,7 +1748,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.8.0
+    helm.sh/chart: apiary-0.9.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
