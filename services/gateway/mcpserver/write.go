@@ -80,8 +80,7 @@ func (w workspace) send(ctx context.Context, event *nostr.Event) (sdk.Receipt, e
 	if sdk.IsBlank(event) {
 		return sdk.Receipt{}, errEmptyText
 	}
-	// For the gateway, ingest sets the final time and the nonce. The SDK adds no nonce to an event that has a time,
-	// which matters during an upgrade, because the ingest of 0.7.0 refuses that tag.
+	// For the gateway, ingest sets the final time and the nonce. A time keeps the SDK from adding a second one.
 	if w.rights.Grant != nil {
 		event.CreatedAt = cmp.Or(event.CreatedAt, time.Now().Unix())
 	}

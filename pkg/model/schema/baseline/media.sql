@@ -81,7 +81,7 @@ CREATE TABLE media.blocked (
 GRANT SELECT, INSERT, UPDATE, DELETE ON media.blocked TO apiary_media;
 
 -- Objects to delete. An upload inserts a row before it writes its object, and deletes the row when
--- it commits. Once the collector has set collecting, the upload can no longer commit.
+-- it commits. Once the collector has taken the row, the upload can no longer commit. collecting is unused.
 CREATE TABLE media.garbage (
     object_key text        PRIMARY KEY,
     due_at     timestamptz NOT NULL,

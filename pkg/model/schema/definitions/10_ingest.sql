@@ -91,7 +91,7 @@ WHERE i.imported OR i.replaced_by IS NOT NULL;
 GRANT SELECT ON ingest.effective_bans TO apiary_ingest, apiary_search, apiary_media;
 
 -- The time for which a ban had an end does not count toward the removal (ADR 201). An expired ban's row can linger,
--- and its key can be a member again. This is a trigger, so that it also covers the bans of release 0.7.0.
+-- and its key can be a member again.
 CREATE OR REPLACE FUNCTION ingest.restart_ban() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     NEW.kept_since := now();

@@ -49,8 +49,7 @@ END
 $$;
 REVOKE ALL ON FUNCTION media.skip_row FROM PUBLIC;
 
--- Only the collector of 0.7.0 sets collecting. It must get no rows, because it does not check who else uses
--- the store.
+-- No supported release sets collecting, so a later migration can drop this trigger with that column.
 CREATE OR REPLACE TRIGGER stop_old_collector BEFORE UPDATE OF collecting ON media.garbage FOR EACH ROW
 EXECUTE FUNCTION media.skip_row();
 
@@ -128,7 +127,7 @@ $$;
 REVOKE ALL ON FUNCTION media.erase_blob FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION media.erase_blob TO apiary_ingest;
 
--- Keeps uploads.repeated_at, also for the previous release.
+-- Keeps uploads.repeated_at.
 CREATE OR REPLACE FUNCTION media.upload_repeated() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     NEW.repeated_at := clock_timestamp();

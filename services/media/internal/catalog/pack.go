@@ -27,9 +27,9 @@ type addPackArgs struct {
 	SHA256    string
 }
 
-// sqlAddPack moves an object from the garbage to the packs, unless it is being collected.
+// sqlAddPack moves an object from the garbage to the packs, unless the collector has taken it.
 var sqlAddPack = stmt.Exec[addPackArgs](`
-WITH reserved AS (DELETE FROM media.garbage WHERE object_key = @key AND NOT collecting RETURNING 1)
+WITH reserved AS (DELETE FROM media.garbage WHERE object_key = @key RETURNING 1)
 INSERT INTO media.packs (community_id, repository, object_key, size, pack_size, sha256)
 SELECT @community, @name, @key, @size, @pack_size, decode(@sha256, 'hex') FROM reserved`)
 

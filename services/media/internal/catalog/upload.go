@@ -82,10 +82,10 @@ type commitBlobArgs struct {
 }
 
 // sqlCommitBlob moves an object from the garbage to the blobs. It returns no row if the object is in
-// neither table or is being collected.
+// neither table, because the collector has taken it.
 var sqlCommitBlob = stmt.Exec[commitBlobArgs](`
 WITH reserved AS (
-    DELETE FROM media.garbage WHERE object_key = @object_key AND NOT collecting RETURNING 1
+    DELETE FROM media.garbage WHERE object_key = @object_key RETURNING 1
 ), stored AS (
     INSERT INTO media.blobs (community_id, quota_bytes, sha256, ` + blobColumns + `)
     SELECT @community, @quota_bytes, @hash, @object_key, @size, @type, @ext, @width, @height, @duration, @blurhash
@@ -209,7 +209,7 @@ func (c *Catalog) reserve(ctx context.Context, objectKey string) error {
 }
 
 var sqlDiscard = stmt.Exec1[string](`
-UPDATE media.garbage SET due_at = now() WHERE object_key = $1 AND NOT collecting`)
+UPDATE media.garbage SET due_at = now() WHERE object_key = $1`)
 
 // Discard ends the reservation of an object that was written but failed to commit, because no
 // quota covers its bytes. It has no effect if the commit took effect after all.

@@ -103,19 +103,6 @@ func TestCollect_WaitsSevenDaysAfterAWrongClock(t *testing.T) {
 	require.Empty(t, f.collectAfter("1 hour"))
 }
 
-func TestCollect_LeavesNothingToThePreviousRelease(t *testing.T) {
-	f := newFixture(t)
-	alice := f.user(openHost, "alice")
-	alice.putAndDelete("data")
-	alice.abandonUpload()
-	// These are the reset and the lease of 0.7.0, without their conditions.
-	f.exec(`UPDATE media.garbage SET due_at = now()`)
-	leased, err := f.catalog.DB.Exec(t.Context(), `UPDATE media.garbage SET collecting = true, due_at = now()`)
-	require.NoError(t, err)
-	require.Zero(t, leased.RowsAffected())
-	require.Len(t, f.collectAfter("167 hours"), 1)
-}
-
 func TestCollect_KeepsAnUploadThatAnotherHistoryMayHaveCommitted(t *testing.T) {
 	f := newFixture(t)
 	f.user(openHost, "alice").abandonUpload()
