@@ -25,7 +25,8 @@ const (
 )
 
 // Exemption names an act that a session of any age may do, so that moderation works while the identity provider is
-// down. An exempt act must admit nobody and destroy no content.
+// down. An exempt act must admit nobody and destroy no message or file. Some still cannot be undone: a ban or a
+// revocation ends tokens and agents for good.
 type Exemption int
 
 // These are all the exemptions.
@@ -46,8 +47,9 @@ const (
 	Pin
 )
 
-// ErrRequired refuses an old session.
-var ErrRequired = fault.New(fault.Restricted, "sign in again to do this as an owner or admin").
+// ErrRequired refuses an old session. A tab of 0.8.0 shows its message, and could sign in again only by signing out,
+// which erases the drafts and any key.
+var ErrRequired = fault.New(fault.Restricted, "reload the web app, or sign in again to do this as an owner or admin").
 	WithCode(errcode.RecentSignInRequired)
 
 var sqlIsRecent = stmt.Query3[tenant.ID, string, time.Duration, bool](`
