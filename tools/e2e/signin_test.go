@@ -188,37 +188,31 @@ func TestSignIn(t *testing.T) {
 	t.Parallel()
 	c := e2e.New(t, e2e.Configure(allowLoopbackProviders), e2e.Ingests(2))
 	for _, tt := range []struct {
-		name  string
-		run   func(*company)
-		short bool
+		name string
+		run  func(*company)
 	}{
-		{"keeps one key per account", keepsOneKeyPerAccount, true},
-		{"rejects forged tokens", rejectsForgedTokens, true},
-		{"binds a sign-in to its client", bindsSignInToItsClient, true},
-		{"redirects only to clients", redirectsOnlyToClients, true},
-		{"lets only owners configure", letsOnlyOwnersConfigure, true},
-		{"keeps keys from a new issuer", keepsKeysFromNewIssuer, true},
-		{"links self-held keys", linksSelfHeldKeys, false},
-		{"follows groups", followsGroups, false},
-		{"follows external IDs", followsExternalIDs, false},
-		{"requires sign-in", requiresSignIn, false},
-		{"ends access when renewal is refused", endsAccessWhenRefused, false},
-		{"outlasts an outage", outlastsOutage, false},
-		{"obeys back-channel logout", obeysLogout, false},
-		{"keeps former staff out without a provider", keepsFormerStaffOut, false},
-		{"rebinds replaced keys", rebindsReplacedKeys, false},
-		{"claims imported authors", claimsImportedAuthors, false},
-		{"distrusts edited scopes", distrustsEditedScopes, false},
-		{"requires member groups for guests", requiresMemberGroupsForGuests, false},
-		{"shortens a lease on vanish", shortensLeaseOnVanish, false},
-		{"exempts only owners", exemptsOnlyOwners, false},
-		{"restores a deleted user", restoresDeletedUser, false},
+		{"keeps one key per account", keepsOneKeyPerAccount},
+		{"rejects forged tokens", rejectsForgedTokens},
+		{"binds a sign-in to its client", bindsSignInToItsClient},
+		{"redirects only to clients", redirectsOnlyToClients},
+		{"lets only owners configure", letsOnlyOwnersConfigure},
+		{"keeps keys from a new issuer", keepsKeysFromNewIssuer},
+		{"links self-held keys", linksSelfHeldKeys},
+		{"follows groups", followsGroups},
+		{"follows external IDs", followsExternalIDs},
+		{"requires sign-in", requiresSignIn},
+		{"ends access when renewal is refused", endsAccessWhenRefused},
+		{"outlasts an outage", outlastsOutage},
+		{"obeys back-channel logout", obeysLogout},
+		{"keeps former staff out without a provider", keepsFormerStaffOut},
+		{"rebinds replaced keys", rebindsReplacedKeys},
+		{"claims imported authors", claimsImportedAuthors},
+		{"distrusts edited scopes", distrustsEditedScopes},
+		{"requires member groups for guests", requiresMemberGroupsForGuests},
+		{"shortens a lease on vanish", shortensLeaseOnVanish},
+		{"exempts only owners", exemptsOnlyOwners},
+		{"restores a deleted user", restoresDeletedUser},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			if testing.Short() && !tt.short {
-				t.Skip("slow; run make test-all")
-			}
-			tt.run(newCompany(t, c))
-		})
+		t.Run(tt.name, func(t *testing.T) { tt.run(newCompany(t, c)) })
 	}
 }
