@@ -50,7 +50,7 @@ func TestSettings_SameVariablesInBothTopologies(t *testing.T) {
 	}
 	// Only the cluster has network connections, and only the all-in-one creates a community at startup.
 	cluster := variables(all[:len(all)-1],
-		`^(grpc\.listen|\w+\.targets|auth\..+|nats\.(url|ca|cert|key|use-auth-key|credentials))$`)
+		`^(grpc\.listen|\w+\.(targets|fallback)|auth\..+|nats\.(url|ca|cert|key|use-auth-key|credentials))$`)
 	allInOne := variables(all[len(all)-1:], `^(communities|disable-default-community)$`)
 	require.Equal(t, cluster, allInOne)
 	require.Equal(t, []string{"APIARY_INGEST_RELAY_KEY"}, cluster["ingest.relay-key"])

@@ -42,6 +42,7 @@ var testedElsewhere = map[string]string{
 	"sign-in test":                       "it needs a browser; see TestSignInTest_PrintsReport",
 	"mcp":                                "its output is JSON-RPC; see tools/interop",
 	"community move":                     "it needs a second relay; see tools/chaos",
+	"community move-accounts":            "it needs accounts; see the tests of package operator",
 	"client notifications email":         "it needs a mail server; see tools/e2e",
 	"client notifications verify":        "it needs a mail server; see tools/e2e",
 	"client notifications remove-device": "it needs a browser; see tools/e2e",
