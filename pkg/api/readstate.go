@@ -201,6 +201,36 @@ type HistoryPage struct {
 	Related  []RawEvent `json:"related"`
 	HasOlder bool       `json:"has_older"`
 	HasNewer bool       `json:"has_newer"`
+	// Channel is from the same moment as the messages. It is absent if the anchor is before or after.
+	Channel *ChannelStatus `json:"channel,omitempty"`
+}
+
+// ChannelStatus is what a client shows around a channel's messages.
+type ChannelStatus struct {
+	// Role is the caller's role in the channel. It is absent for a non-member.
+	Role string `json:"role,omitempty"`
+	// StandsIn is true if the caller has an owner's powers, because the channel has no owner.
+	StandsIn bool `json:"stands_in,omitempty"`
+	// MemberCount is the same number as in the list of channels.
+	MemberCount int `json:"member_count"`
+	// HasGuests is true if a guest of the community can read the channel.
+	HasGuests bool `json:"has_guests,omitempty"`
+	// Guests lists the participants of a conversation who are guests of the community.
+	Guests []nostr.PubKey `json:"guests,omitempty"`
+	// Deactivated lists the participants of a conversation who have lost access to the community.
+	Deactivated []nostr.PubKey `json:"deactivated,omitempty"`
+	// HasTurns is true if an agent's turn is unfinished. It is absent for an API token, which cannot list turns.
+	HasTurns bool `json:"has_turns,omitempty"`
+	// Huddles lists the running huddles. It is absent for an API token, which cannot read who joins one.
+	Huddles []Huddle `json:"huddles,omitempty"`
+}
+
+// Huddle is a running huddle.
+type Huddle struct {
+	// ID is the ID of the backing channel.
+	ID string `json:"id"`
+	// Peers maps the admission_id of each audio socket, as in kinds 48101 and 48102, to its participant.
+	Peers map[string]nostr.PubKey `json:"peers"`
 }
 
 // Placeholder stands for the missing root of a thread that still has replies.

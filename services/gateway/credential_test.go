@@ -1,6 +1,9 @@
 package gateway_test
 
 import (
+	"bufio"
+	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -12,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -111,6 +115,61 @@ func TestToken_IsToldWhyItIsRefused(t *testing.T) {
 				gw := gatewaytest.New(t)
 				_, response := withBearer(gw, issue(gw, "script", tt.channels, tt.scopes...), tt.route, tt.body)
 				require.Contains(t, response, tt.refusal)
+			})
+		})
+	}
+}
+
+// admit makes ingest report that the issuer of a credential has access.
+func admit(gw *gatewaytest.Harness, secret string) string {
+	gw.Tokens.WithLock(func() { gw.Tokens.Credentials[secret].Admitted = true })
+	return secret
+}
+
+const readMark = `{"marks":[{"channel":"lobby"}]}`
+
+func TestSession_IsAdmittedByTheCallThatVerifiesIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.New(t)
+		gw.Search.WithLock(func() { gw.Search.AccessErr = fault.New(fault.Overloaded, "") })
+		admitted := admit(gw, issue(gw, "admitted", nil, api.ScopeAccount))
+		unknown := issue(gw, "unknown", nil, api.ScopeAccount)
+		for route, body := range map[string]string{"POST /api/read": readMark, "GET /api/unread": ""} {
+			status, response := withBearer(gw, admitted, route, body)
+			require.Less(t, status, http.StatusBadRequest, "%s: %s", route, response)
+			status, _ = withBearer(gw, unknown, route, body)
+			require.Equal(t, http.StatusServiceUnavailable, status, "%s must ask search", route)
+		}
+	})
+}
+
+func TestSession_LosesAccessWhileItDelaysItsBody(t *testing.T) {
+	padded := readMark + strings.Repeat(" ", 40<<10)
+	for name, tt := range map[string]struct{ header, body string }{
+		"small":   {fmt.Sprint("Content-Length: ", len(readMark)), readMark},
+		"large":   {fmt.Sprint("Content-Length: ", len(padded)), padded},
+		"chunked": {"Transfer-Encoding: chunked", fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(readMark), readMark)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				gw := gatewaytest.New(t)
+				secret := admit(gw, issue(gw, "session", nil, api.ScopeAccount))
+				conn, err := gw.DialContext(t.Context(), "tcp", gatewaytest.OpenHost+":80")
+				require.NoError(t, err)
+				defer conn.Close()
+				_, err = fmt.Fprintf(conn, "POST /api/read HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\n%s\r\n\r\n",
+					gatewaytest.OpenHost, secret, tt.header)
+				require.NoError(t, err)
+				synctest.Wait()
+
+				gw.Tokens.WithLock(func() { gw.Tokens.Credentials[secret].Admitted = false })
+				gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
+				_, err = io.WriteString(conn, tt.body)
+				require.NoError(t, err)
+				response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+				require.NoError(t, err)
+				defer response.Body.Close()
+				require.Equal(t, http.StatusForbidden, response.StatusCode)
 			})
 		})
 	}

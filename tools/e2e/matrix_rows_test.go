@@ -17,7 +17,7 @@ var matrixRows = slices.Concat(
 	signInRows,
 	socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, webhookRows, adminRows,
 	groupRows,
-	directoryRows,
+	directoryRows, statusRows,
 	ownershipRows,
 	commentRows, channelInviteRows,
 	hostedAgentRows,

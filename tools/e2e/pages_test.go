@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
+	"github.com/apiary-relay/apiary/tools/internal/huddleclient"
 )
 
 func (f *readFixture) exec(sql string, args ...any) {
@@ -148,4 +149,51 @@ func TestPages_NeedNoIngest(t *testing.T) {
 	_, body := e2e.Get(t, c.Gateway(0), "localhost", user(t, "sam"), "/api/unread")
 	require.Contains(t, body, reply.ID.String())
 	require.Len(t, f.socket.Query(f.chat()), 3)
+}
+
+func testChannelStatus(t *testing.T, h hosting) {
+	t.Helper()
+	alice := h.person("alice")
+	bob := h.person("bob")
+	status := func(reader teammate, request api.HistoryRequest) *api.ChannelStatus {
+		t.Helper()
+		page, err := api.GetHistory.Call(t.Context(), reader.api, request)
+		require.NoError(t, err)
+		return page.Channel
+	}
+	h.channel(alice, "dev", "open", "carol")
+	h.channel(alice, "ops", "open")
+	dev := api.HistoryRequest{Timeline: api.Timeline{Channel: "dev"}}
+	require.Equal(t, &api.ChannelStatus{MemberCount: 2}, status(bob, dev))
+	h.cluster.SetRole(t, h.host, "carol", "guest")
+	require.Equal(t, &api.ChannelStatus{Role: "owner", MemberCount: 2, HasGuests: true}, status(alice, dev))
+
+	turn := h.ask(alice, h.create(alice, api.AgentSettings{Name: "Helper"}, "dev"), "dev")
+	require.True(t, status(bob, dev).HasTurns)
+	require.Nil(t, status(bob, api.HistoryRequest{Timeline: dev.Timeline, Before: turn.Prompt}))
+	id := startHuddle(alice.Client, "dev")
+	require.Equal(t, []api.Huddle{{ID: id, Peers: map[string]nostr.PubKey{}}}, status(bob, dev).Huddles)
+	relay := via(h.cluster.Gateway(0), "ws://"+h.host)
+	relay.Key = nostrtest.Key("bob")
+	mustJoin(t, huddleclient.Config{Relay: relay, Channel: id, Parent: "dev", Version: 3})
+	var joined huddleContent
+	require.NoError(t, json.Unmarshal([]byte(h.await(bob, "dev", nostr.KindHuddleJoined, id).Content), &joined))
+	peers := map[string]nostr.PubKey{joined.Admission: nostrtest.PubKey("bob")}
+	require.Equal(t, []api.Huddle{{ID: id, Peers: peers}}, status(alice, dev).Huddles)
+	require.Equal(t, &api.ChannelStatus{MemberCount: 1},
+		status(bob, api.HistoryRequest{Timeline: api.Timeline{Channel: "ops"}}), "another channel")
+	alice.MustPublish(aboutHuddle(nostr.KindHuddleEnded, "dev", id)...)
+	turn.finish("done", 0)
+	require.Equal(t, &api.ChannelStatus{MemberCount: 3, HasGuests: true}, status(bob, dev))
+
+	receipt, err := alice.api.Publish(t.Context(), sdk.OpenDM(nostrtest.PubKey("bob"), nostrtest.PubKey("carol")))
+	require.NoError(t, err)
+	var opened struct {
+		Channel string `json:"channel_id"`
+	}
+	require.True(t, receipt.Response(&opened))
+	alice.MustPublish(nostrtest.Kind(nostr.KindBan), pTag("bob"))
+	conversation := status(alice, api.HistoryRequest{Timeline: api.Timeline{Channel: opened.Channel}})
+	require.Equal(t, []nostr.PubKey{nostrtest.PubKey("carol")}, conversation.Guests)
+	require.Equal(t, []nostr.PubKey{nostrtest.PubKey("bob")}, conversation.Deactivated)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
 // slowWrite is a request whose client sends its body late.
@@ -85,4 +86,23 @@ func testSlowWrites(t *testing.T, h hosting) {
 	repository, err := api.GetRepository.Call(t.Context(), w.alice.api, w.site)
 	require.NoError(t, err)
 	require.Equal(t, []string{"main"}, repository.Branches)
+}
+
+// The check of a session also admits its person, which must not outlast their removal.
+func testRemovalDuringSlowBody(t *testing.T, h hosting) {
+	t.Helper()
+	const json = "application/json"
+	for i, request := range []slowWrite{
+		{http.MethodPost, "/api/history", json, `{"channel":"dev"}`},
+		{http.MethodPost, "/count", json, `[{"kinds":[9]}]`},
+		{http.MethodPost, "/api/names", json, `{"pubkeys":["` + nostrtest.PubKey("alice").String() + `"]}`},
+		{http.MethodPost, "/api/read", json, `{"marks":[{"channel":"dev"}]}`},
+	} {
+		name := fmt.Sprint("leaver ", i)
+		h.cluster.PutMember(t, h.host, name)
+		session, err := api.StartSession.Call(t.Context(), h.person(name).api, api.SessionRequest{Name: "laptop"})
+		require.NoError(t, err)
+		response := request.send(h, session.Secret, func() { h.cluster.RemoveMember(t, h.host, name) })
+		require.Regexp(t, "membership_required|credential_ended", response, request.path)
+	}
 }

@@ -12,3 +12,13 @@ func CurrentKey(community, key string) string {
 	return `coalesce((SELECT acl_archived_identities.replaced_by ` + keyIn("archived_identities", community, key) +
 		`), ` + key + `)`
 }
+
+// Standing returns the mark beside the name of the key's person: guest, deactivated or an empty string. A replaced
+// key has the standing of its replacement, and an imported author has none.
+func Standing(community, key string) string {
+	const person = "acl_person.pubkey"
+	return `(SELECT CASE WHEN NOT ` + Deactivated(community, person) + `
+            THEN CASE WHEN ` + Guest(community, person) + ` THEN 'guest' ELSE '' END
+        WHEN ` + Retired(community, person) + ` THEN '' ELSE 'deactivated' END
+        FROM (SELECT ` + CurrentKey(community, key) + ` AS pubkey OFFSET 0) AS acl_person)`
+}

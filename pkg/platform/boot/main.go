@@ -48,6 +48,7 @@ var grpcPorts = map[string]int{
 // Main runs one service and exits. The flags of the program are derived from d. If the service uses
 // Postgres, db must point to a configuration struct; otherwise it is nil.
 func Main(d Descriptor, db Connector) {
+	RelaxTimers()
 	var data DataConfig
 	host := Host{Postgres: db, Peers: map[string]*rpc.PeersConfig{}}
 	sections := []config.Section{

@@ -1,11 +1,13 @@
 package httpapi
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -343,6 +345,20 @@ func unauthorized(err error) error {
 		return fault.Wrap(fault.AuthRequired, e.Msg, err)
 	}
 	return fault.Wrap(fault.AuthRequired, err.Error(), err).WithCode(auth.CodeOf(err))
+}
+
+// Prefetch reads a body of up to maxBytes into memory, if it is small and its length is known. r.Body can then
+// be read again. Prefetch reports whether the whole request has arrived, so that a check that follows cannot be
+// outdated by a slow client. It leaves alone a client that waits for 100 Continue, and fails as [Authenticator.Do]
+// does for an unreadable body.
+func (a *Authenticator) Prefetch(w http.ResponseWriter, r *http.Request, maxBytes int) (arrived bool, err error) {
+	size := r.ContentLength
+	if size <= 0 || size > int64(min(maxBytes, smallBody)) || r.Header.Get("Expect") != "" {
+		return size == 0, nil
+	}
+	body, err := a.readBody(w, r, CallerFrom(r.Context()), maxBytes)
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	return err == nil, err
 }
 
 func (a *Authenticator) readBody(w http.ResponseWriter, r *http.Request, c Caller, maxBytes int) ([]byte, error) {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc"
+	metricnoop "go.opentelemetry.io/otel/metric/noop"
+	tracenoop "go.opentelemetry.io/otel/trace/noop"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
@@ -61,13 +63,16 @@ func dial(target string, deps Deps, l *link, extra ...grpc.DialOption) (*grpc.Cl
 			MinConnectTimeout: handshakeTimeout,
 			Backoff:           backoff.Config{BaseDelay: backoffBase, Multiplier: 1.6, Jitter: 0.2, MaxDelay: backoffMax},
 		}),
-		grpc.WithStatsHandler(otelgrpc.NewClientHandler(
-			otelgrpc.WithMeterProvider(deps.MeterProvider),
+		grpc.WithChainUnaryInterceptor(withDeadline),
+	}
+	// The server measures each call, so a client needs the handler only for traces.
+	if _, isOff := deps.TracerProvider.(tracenoop.TracerProvider); !isOff {
+		opts = append(opts, grpc.WithStatsHandler(otelgrpc.NewClientHandler(
+			otelgrpc.WithMeterProvider(metricnoop.NewMeterProvider()),
 			otelgrpc.WithTracerProvider(deps.TracerProvider),
 			otelgrpc.WithPropagators(telemetry.Propagator()),
 			otelgrpc.WithFilter(notHealth),
-		)),
-		grpc.WithChainUnaryInterceptor(withDeadline),
+		)))
 	}
 	if deps.Credentials != nil {
 		opts = append(opts, grpc.WithPerRPCCredentials(tokenSource{deps}))

@@ -3416,6 +3416,38 @@ components:
       type: object
       required: [channels]
       description: ChannelPage is a page of channels.
+    ChannelStatus:
+      properties:
+        role:
+          type: string
+          description: role is the caller's role in the channel. It is absent for a non-member.
+        stands_in:
+          type: boolean
+          description: stands_in is true if the caller has an owner's powers, because the channel has no owner.
+        member_count:
+          type: integer
+          description: member_count is the same number as in the list of channels.
+        has_guests:
+          type: boolean
+          description: has_guests is true if a guest of the community can read the channel.
+        guests:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: guests lists the participants of a conversation who are guests of the community.
+        deactivated:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: deactivated lists the participants of a conversation who have lost access to the community.
+        has_turns:
+          type: boolean
+          description: has_turns is true if an agent's turn is unfinished. It is absent for an API token, which cannot list turns.
+        huddles:
+          items: {$ref: '#/components/schemas/Huddle'}
+          type: array
+          description: huddles lists the running huddles. It is absent for an API token, which cannot read who joins one.
+      type: object
+      required: [member_count]
+      description: ChannelStatus is what a client shows around a channel's messages.
     Claim:
       properties:
         code: {type: string}
@@ -4198,6 +4230,9 @@ components:
           description: related holds a thread's root, and then the reactions and edits, newest first.
         has_older: {type: boolean}
         has_newer: {type: boolean}
+        channel:
+          $ref: '#/components/schemas/ChannelStatus'
+          description: channel is from the same moment as the messages. It is absent if the anchor is before or after.
       type: object
       required: [messages, placeholders, threads, related, has_older, has_newer]
       description: HistoryPage is a part of a timeline.
@@ -4334,6 +4369,16 @@ components:
           description: 'quotas holds the overrides of the relay''s default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1 or null. Changed by: operator.'
       type: object
       description: HostSettings changes the settings of the community at a hostname.
+    Huddle:
+      properties:
+        id: {type: string, description: id is the id of the backing channel.}
+        peers:
+          additionalProperties: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: object
+          description: peers maps the admission_id of each audio socket, as in kinds 48101 and 48102, to its participant.
+      type: object
+      required: [id, peers]
+      description: Huddle is a running huddle.
     IDList:
       properties: {ids: {items: {type: string, pattern: '^[0-9a-f]{64}$'}, type: array}}
       type: object

@@ -14,6 +14,9 @@ func main() {
 	if status, isHelper := helper.Main(context.Background(), os.Args); isHelper {
 		os.Exit(status)
 	}
+	if len(os.Args) > 1 && os.Args[1] == "serve" {
+		boot.RelaxTimers()
+	}
 	commands := cli.New(os.Args, os.Stdin)
 	boot.Command("apiary", "A Nostr relay for team workspaces.", commands, commands.Run)
 }

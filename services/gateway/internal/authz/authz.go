@@ -4,7 +4,6 @@ package authz
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -15,7 +14,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/auth"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -132,30 +130,6 @@ func (a *Authorizer) Authorize(
 		return owner, nil
 	}
 	return owner, err
-}
-
-// AuthorizePublish is like Authorize for an event submitted over HTTP. It also allows join requests
-// from non-members, rejects WebSocket-only kinds and applies agent quotas. Ingest validates the
-// event itself.
-func (a *Authorizer) AuthorizePublish(
-	ctx context.Context, c Community, client *ratelimit.Client, key nostr.PubKey,
-	attestation *auth.Attestation, consume func() error, ev *nostr.Event,
-) (owner nostr.PubKey, err error) {
-	owner, err = a.Authorize(ctx, c, client, key, attestation, consume)
-	if err != nil {
-		if attestation == nil && c.MayRequestJoin(err) && ev.Kind == nostr.KindRelayJoinRequest && ev.PubKey == key {
-			return owner, client.CheckJoin(key, time.Now())
-		}
-		return owner, err
-	}
-	if kind.Of(ev.Kind).Sender == kind.WebSocketOnly {
-		return owner, fault.New(fault.Invalid, fmt.Sprintf("kind %d is only accepted via WebSocket", ev.Kind))
-	}
-	if !owner.IsZero() && ev.PubKey == key {
-		agent := ratelimit.Agent{Community: c.ID, Key: key, Owner: owner}
-		return owner, client.CheckAgentEvent(agent, ev.Kind, time.Now())
-	}
-	return owner, nil
 }
 
 // checkAccess queries search, requiring a community ACL version of at least minVersion. It returns the

@@ -32,15 +32,19 @@ type Credential struct {
 	Person nostr.PubKey
 	// ChatOnly is true if the relay cannot sign a token's other events, because it does not hold the issuer's key.
 	ChatOnly bool
+	// Admitted is true if the issuer had access to the community when ingest accepted the credential.
+	Admitted bool
 
+	// owner is zero unless the issuer is an agent.
+	owner  nostr.PubKey
 	secret string
 }
 
 // Secret returns the credential as the client sent it.
 func (c *Credential) Secret() string { return c.secret }
 
-// Verify looks up a credential. connecting is true for a socket. The caller must still check the issuer's
-// access. Unauthenticated clients can cause lookups, so their concurrency is limited.
+// Verify looks up a credential. connecting is true for a socket. The caller must still authorize the
+// issuer. Unauthenticated clients can cause lookups, so their concurrency is limited.
 func (a *Authorizer) Verify(
 	ctx context.Context, quotaOwner limit.QuotaOwner, secret string, connecting bool,
 ) (*Credential, error) {
@@ -58,12 +62,19 @@ func (a *Authorizer) Verify(
 	}
 	c := &Credential{
 		ID: resp.GetId(), Grant: api.Grant{Scopes: resp.GetScopes(), Channels: resp.GetChannels()}, secret: secret,
-		Origin: origin.Origin(resp.GetOrigin()), ChatOnly: resp.GetChatOnly(),
+		Origin: origin.Origin(resp.GetOrigin()), ChatOnly: resp.GetChatOnly(), Admitted: resp.GetAdmitted(),
 	}
 	copy(c.Issuer[:], resp.GetIssuer())
+	copy(c.owner[:], resp.GetOwner())
 	copy(c.Partner[:], resp.GetPartner())
 	copy(c.Person[:], resp.GetPerson())
 	return c, nil
+}
+
+// AuthorizeIssuer is [Authorizer.Authorize] for the issuer of a credential that is Admitted. It needs no call.
+func (a *Authorizer) AuthorizeIssuer(community tenant.ID, c *Credential) (owner nostr.PubKey) {
+	a.remember(communityKey{community, c.Issuer}, c.owner, nil)
+	return c.owner
 }
 
 // Confirm returns an error if a credential from Verify has ended since.

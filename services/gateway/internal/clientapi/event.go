@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"fmt"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -17,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
@@ -65,13 +67,33 @@ func (a *API) authorizePublisher(ctx context.Context, signed *httpapi.Request) e
 	if err != nil {
 		return err
 	}
-	req.Owner, err = a.Authz.AuthorizePublish(ctx,
-		req.community, req.client, req.PubKey, attestationFor(signed, in.event), signed.Consume, in.event)
+	req.Owner, err = a.admitEvent(ctx, req, attestationFor(signed, in.event), signed.Consume, in.event)
 	signed.Owner = req.Owner
 	if err != nil {
 		return withPrefix(err)
 	}
 	return withPrefix(a.chargeEvent(req, len(in.raw)))
+}
+
+// admitEvent is like admit for an event that is submitted over HTTP. It also allows a non-member's request to
+// join, rejects the kinds that need a WebSocket, and applies an agent's quotas. Ingest validates the event itself.
+func (a *API) admitEvent(
+	ctx context.Context, req request, attestation *auth.Attestation, consume func() error, ev *nostr.Event,
+) (owner nostr.PubKey, err error) {
+	owner, err = a.admit(ctx, req, attestation, consume)
+	isOwn := ev.PubKey == req.PubKey
+	switch {
+	case attestation == nil && req.community.MayRequestJoin(err) && ev.Kind == nostr.KindRelayJoinRequest && isOwn:
+		return owner, req.client.CheckJoin(req.PubKey, time.Now())
+	case err != nil:
+		return owner, err
+	case kind.Of(ev.Kind).Sender == kind.WebSocketOnly:
+		return owner, fault.New(fault.Invalid, fmt.Sprintf("kind %d is only accepted via WebSocket", ev.Kind))
+	case !owner.IsZero() && isOwn:
+		agent := ratelimit.Agent{Community: req.community.ID, Key: req.PubKey, Owner: owner}
+		return owner, req.client.CheckAgentEvent(agent, ev.Kind, time.Now())
+	}
+	return owner, nil
 }
 
 // chargeEvent charges an event of the given size, in bytes, to the request's person and community.

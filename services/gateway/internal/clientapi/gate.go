@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/auth"
 	"github.com/apiary-relay/apiary/pkg/model/quota"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -40,7 +41,7 @@ func (a *API) Handler(route *api.Route) http.Handler {
 		h = a.forward(route, backend)
 	}
 	if h != nil && route.AcceptsSessions() {
-		h = a.allowToken(h, route.Scopes)
+		h = a.allowToken(h, route)
 	}
 	if h != nil && readsFromSearch(route) {
 		h = a.measureRead(h)
@@ -106,10 +107,7 @@ func isAnonymous(caller api.Caller) bool {
 func (a *API) check(
 	w http.ResponseWriter, r *http.Request, route *api.Route, serve func(context.Context, []byte) error,
 ) error {
-	policy := httpapi.Policy{MaxBody: route.MaxBody, Anonymous: isAnonymous(route.Caller)}
-	if route.MaxBody == api.FrameLimit {
-		policy.MaxBody = a.cfg.Wire.Frame
-	}
+	policy := httpapi.Policy{MaxBody: a.maxBody(route), Anonymous: isAnonymous(route.Caller)}
 	authenticator := a.members
 	if httpapi.CallerFrom(r.Context()).Community == 0 { // an operator host
 		authenticator = a.operators
@@ -126,7 +124,7 @@ func (a *API) check(
 		policy.Authorize = func(ctx context.Context, req *httpapi.Request) error {
 			owner, known := a.Authz.Recent(req.Community, req.PubKey)
 			// An attestation may have to be registered before the read.
-			if !known || req.Attestation != nil || !slices.Contains(selfCheckingReads, route) {
+			if !known || req.Attestation != nil || admitted(ctx) != nil || !slices.Contains(selfCheckingReads, route) {
 				return a.authorize(ctx, route, req)
 			}
 			req.Owner = owner
@@ -145,6 +143,14 @@ func (a *API) check(
 		caller.Host = hostWithPort(req)
 		return serve(httpapi.WithCaller(ctx, caller), req.Body)
 	})
+}
+
+// maxBody returns the size of the largest body that the gateway reads for a route, in bytes.
+func (a *API) maxBody(route *api.Route) int {
+	if route.MaxBody == api.FrameLimit {
+		return a.cfg.Wire.Frame
+	}
+	return route.MaxBody
 }
 
 func (a *API) checkOperatorKey(key nostr.PubKey) error {
@@ -188,12 +194,22 @@ func (a *API) authorizeMember(ctx context.Context, signed *httpapi.Request) (err
 	if err := a.Limiter.CheckHTTPRequest(req.limitKey(), time.Now()); err != nil {
 		return err
 	}
-	req.Owner, err = a.Authz.Authorize(ctx, req.community, req.client, req.PubKey, signed.Attestation, signed.Consume)
+	req.Owner, err = a.admit(ctx, req, signed.Attestation, signed.Consume)
 	signed.Owner = req.Owner
 	if err != nil {
 		return err
 	}
 	return a.chargeMember(req)
+}
+
+// admit is [authz.Authorizer.Authorize], unless the check of the request's credential has answered that too.
+func (a *API) admit(
+	ctx context.Context, req request, attestation *auth.Attestation, consume func() error,
+) (owner nostr.PubKey, err error) {
+	if credential := admitted(ctx); credential != nil && credential.Issuer == req.PubKey && attestation == nil {
+		return a.Authz.AuthorizeIssuer(req.community.ID, credential), nil
+	}
+	return a.Authz.Authorize(ctx, req.community, req.client, req.PubKey, attestation, consume)
 }
 
 // chargeMember applies the limits that a key shares with others, which strangers must not use up.

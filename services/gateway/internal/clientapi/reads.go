@@ -25,6 +25,10 @@ func (a *API) history(
 	out, err = a.Queries.Timeline(ctx, req.queryCaller(), page)
 	hidden := func(ev api.RawEvent) bool { return req.hides(ev) }
 	out.Related = slices.DeleteFunc(out.Related, hidden)
+	if out.Channel != nil && req.Grant.IsScoped() {
+		out.Channel.HasTurns = false
+		out.Channel.Huddles = nil
+	}
 	return out, err
 }
 

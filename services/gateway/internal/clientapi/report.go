@@ -38,7 +38,7 @@ func (a *API) publishReport(ctx context.Context, req request, raw []byte) (err e
 	if err := a.Limiter.CheckHTTPEvent(req.limitKey(), time.Now()); err != nil {
 		return err
 	}
-	req.Owner, err = a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, nil, nil, ev)
+	req.Owner, err = a.admitEvent(ctx, req, nil, nil, ev)
 	if err != nil {
 		return err
 	}

@@ -18,10 +18,10 @@ import (
 // credentialKey is the context key of a request's *authz.Credential.
 type credentialKey struct{}
 
-// allowToken lets a route accept sessions, and API tokens that have at least one of scopes. It sets PubKey
+// allowToken lets a route accept sessions, and API tokens that have one of its scopes. It sets PubKey
 // and Grant in the request's [httpapi.Caller]. next must still check the key's access and enforce
 // Grant.Channels. Requests without a credential pass through unchanged.
-func (a *API) allowToken(next http.Handler, scopes []string) http.HandlerFunc {
+func (a *API) allowToken(next http.Handler, route *api.Route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		secret, ok := api.TokenSecret(r)
 		caller := httpapi.CallerFrom(r.Context())
@@ -29,9 +29,16 @@ func (a *API) allowToken(next http.Handler, scopes []string) http.HandlerFunc {
 			next.ServeHTTP(w, r)
 			return
 		}
+		arrived, err := a.members.Prefetch(w, r, a.maxBody(route))
+		if err != nil {
+			a.Metrics.HTTPRequest(r.Context(), err)
+			httpapi.Fail(w, err)
+			return
+		}
 		credential, err := a.Authz.Verify(r.Context(), caller.QuotaOwner(), secret, false)
 		if err == nil {
-			err = useCredential(&caller, credential, scopes)
+			credential.Admitted = credential.Admitted && arrived // the client could delay the rest until after a ban
+			err = useCredential(&caller, credential, route.Scopes)
 		}
 		a.Metrics.TokenChecked(r.Context(), fault.ReasonOf(err))
 		if err != nil {
@@ -49,12 +56,21 @@ func (a *API) allowToken(next http.Handler, scopes []string) http.HandlerFunc {
 	}
 }
 
-// confirmCredential verifies the credential of a write again, because the client can delay the body. Ingest and
+// admitted returns the request's credential if ingest has accepted both it and its issuer, after the whole request
+// had arrived. Otherwise, it returns nil.
+func admitted(ctx context.Context) *authz.Credential {
+	if credential, ok := ctx.Value(credentialKey{}).(*authz.Credential); ok && credential.Admitted {
+		return credential
+	}
+	return nil
+}
+
+// confirmCredential verifies the credential of a write again, if the client may have delayed the body. Ingest and
 // media need no such help: they check it when they commit. An event is signed, or goes to ingest with its secret.
 func (a *API) confirmCredential(ctx context.Context, r *http.Request, route *api.Route, req *httpapi.Request) error {
 	credential, ok := r.Context().Value(credentialKey{}).(*authz.Credential)
 	checksItself := route.Service == api.Ingest || route.Service == api.Media || route.Caller == api.Publisher
-	if !ok || len(req.Body) == 0 || route.ReadOnly || checksItself {
+	if !ok || credential.Admitted || len(req.Body) == 0 || route.ReadOnly || checksItself {
 		return nil
 	}
 	return a.Authz.Confirm(ctx, req.QuotaOwner(), credential)

@@ -212,7 +212,7 @@ func (m *Tokens) VerifyToken(
 		return nil, fault.New(fault.Overloaded, "")
 	}
 	if credential := m.Credentials[string(req.GetSecret())]; credential != nil {
-		return credential, nil
+		return proto.CloneOf(credential), nil
 	}
 	return nil, fault.New(fault.AuthRequired, "unknown credential")
 }

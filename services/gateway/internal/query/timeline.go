@@ -27,7 +27,7 @@ func (e *Executor) Timeline(
 	out := api.HistoryPage{
 		Messages: rawEvents(page.GetRows()), Related: rawEvents(page.GetRelated()),
 		Placeholders: []api.Placeholder{}, Threads: []api.ThreadSummary{},
-		HasOlder: page.GetHasOlder(), HasNewer: page.GetMore(),
+		HasOlder: page.GetHasOlder(), HasNewer: page.GetMore(), Channel: channelStatus(page.GetChannel()),
 	}
 	for _, p := range page.GetPlaceholders() {
 		out.Placeholders = append(out.Placeholders,
@@ -36,14 +36,36 @@ func (e *Executor) Timeline(
 	for _, t := range page.GetThreads() {
 		summary := api.ThreadSummary{
 			Root: api.IDOf(t.GetRoot()), Replies: int(t.GetDescendants()), LastReplyAt: t.GetLastReplyAt(),
-			Version: t.GetSummaryAt(),
-		}
-		for _, key := range t.GetParticipants() {
-			summary.Participants = append(summary.Participants, nostr.PubKey(api.IDOf(key)))
+			Version: t.GetSummaryAt(), Participants: keysOf(t.GetParticipants()),
 		}
 		out.Threads = append(out.Threads, summary)
 	}
 	return out, nil
+}
+
+func channelStatus(in *searchv1.ChannelStatus) *api.ChannelStatus {
+	if in == nil {
+		return nil
+	}
+	out := &api.ChannelStatus{
+		Role: in.GetRole(), StandsIn: in.GetStandsIn(), MemberCount: int(in.GetMemberCount()), HasGuests: in.GetHasGuests(),
+		Guests: keysOf(in.GetGuests()), Deactivated: keysOf(in.GetDeactivated()), HasTurns: in.GetHasTurns(),
+	}
+	for _, huddle := range in.GetHuddles() {
+		peers := map[string]nostr.PubKey{}
+		for admission, key := range huddle.GetPeers() {
+			peers[admission] = nostr.PubKey(api.IDOf(key))
+		}
+		out.Huddles = append(out.Huddles, api.Huddle{ID: huddle.GetId(), Peers: peers})
+	}
+	return out
+}
+
+func keysOf(list [][]byte) (keys []nostr.PubKey) {
+	for _, key := range list {
+		keys = append(keys, nostr.PubKey(api.IDOf(key)))
+	}
+	return keys
 }
 
 func rawEvents(list [][]byte) []api.RawEvent {

@@ -32,6 +32,23 @@ func anyActive(keys string) string {
         WHERE NOT ` + access.Deactivated("@community", "k.pubkey") + `)`
 }
 
+const guestsCTE = `guests AS MATERIALIZED (
+    SELECT pubkey FROM ingest.community_members WHERE community_id - 0 = @community AND role = 'guest')`
+
+// SQL fragments about ch, a row of ingest.channels.
+var (
+	// membership selects the reader's role and the number of members.
+	membership = access.StoredChannelRole("@community", "ch.id", self) + ` AS role,
+    ` + access.StandsIn("@community", "ch", self) + ` AS stands_in,
+    coalesce(ch.member_count, (SELECT count(*) ` + membersOf("ch.id") + `)) - ch.unlisted_count AS member_count`
+
+	// hasGuests needs guestsCTE. It reads the channel's members or the community's guests, whichever are fewer.
+	hasGuests = `CASE WHEN EXISTS (SELECT FROM guests OFFSET ch.member_count)
+        THEN ` + anyActive(`SELECT m.pubkey `+membersOf("ch.id")+` AND `+access.Guest("@community", "m.pubkey")) + `
+        ELSE ` + anyActive(`SELECT g.pubkey FROM guests g WHERE `+access.InChannel("@community", "ch.id", "g.pubkey")) + `
+    END`
+)
+
 type channelsArgs struct {
 	pageArgs
 	IDs    []string
@@ -45,22 +62,12 @@ type channelRow struct {
 }
 
 // sqlChannels reads the channels in @ids, or else the reader's own if @joined is true, or else all. Only
-// the last case scans the community's channels, which their quota bounds. has_guests reads a channel's members
-// or the community's guests, whichever are fewer.
-var sqlChannels = stmt.Query[channelsArgs, channelRow](access.ReaderCTE+`,
-guests AS MATERIALIZED (
-    SELECT pubkey FROM ingest.community_members WHERE community_id - 0 = @community AND role = 'guest')
+// the last case scans the community's channels, which their quota bounds.
+var sqlChannels = stmt.Query[channelsArgs, channelRow](access.ReaderCTE+`, `+guestsCTE+`
 SELECT ch.position, ch.h AS id, ch.name, ch.type, ch.about, ch.topic, ch.visibility = 'private' AS private,
     ch.archived_at IS NOT NULL AS archived, ch.closed OR ch.visibility = 'private' AS closed, ch.restricted
         OR ch.visibility = 'private' AS restricted, coalesce(ch.ttl_seconds, 0) AS ttl,
-    `+access.StoredChannelRole("@community", "ch.id", self)+` AS role,
-    `+access.StandsIn("@community", "ch", self)+` AS stands_in,
-    coalesce(ch.member_count, (SELECT count(*) `+membersOf("ch.id")+`)) - ch.unlisted_count AS member_count,
-    CASE WHEN @ids::text[] IS NULL AND NOT @joined THEN false
-        WHEN EXISTS (SELECT FROM guests OFFSET ch.member_count)
-        THEN `+anyActive(`SELECT m.pubkey `+membersOf("ch.id")+` AND `+access.Guest("@community", "m.pubkey"))+`
-        ELSE `+anyActive(`SELECT g.pubkey FROM guests g WHERE `+access.InChannel("@community", "ch.id", "g.pubkey"))+`
-    END AS has_guests,
+    `+membership+`, CASE WHEN @ids::text[] IS NULL AND NOT @joined THEN false ELSE `+hasGuests+` END AS has_guests,
     CASE WHEN ch.type = 'dm' THEN ARRAY(SELECT m.pubkey `+membersOf("ch.id")+`
         ORDER BY m.pubkey) END AS participants
 FROM (

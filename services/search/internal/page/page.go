@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/search/internal/listing"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 	"github.com/apiary-relay/apiary/services/search/internal/timeline"
@@ -52,6 +53,8 @@ type builder struct {
 	// rows includes the placeholders. targets are the events whose related events belong to the page.
 	rows, targets []nostr.ID
 	bytesLeft     int64
+	// channelID is the surrogate key of a timeline's channel, which the reader can read.
+	channelID int64
 }
 
 // Read returns a page. Only a request with History fails with fault.NotFound.
@@ -68,11 +71,19 @@ func Read(
 	err := snapshot.End(ctx, func(batch *pgx.Batch) {
 		b.queueRelated(batch)
 		b.queueThreads(batch)
+		b.queueStatus(batch)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read related events and threads: %w", err)
+		return nil, fmt.Errorf("read related events, threads and status: %w", err)
 	}
 	return b.page, nil
+}
+
+// queueStatus adds the channel's status to a timeline, unless the client is only scrolling.
+func (b *builder) queueStatus(batch *pgx.Batch) {
+	if b.History != nil && b.History.Before.IsZero() && b.History.After.IsZero() {
+		listing.QueueStatus(batch, b.Reader, b.channelID, func(status *searchv1.ChannelStatus) { b.page.Channel = status })
+	}
 }
 
 func (b *builder) readRows(ctx context.Context) error {
@@ -102,6 +113,7 @@ func (b *builder) readHistory(ctx context.Context) error {
 		return err
 	}
 	b.page = &searchv1.ReadPageResponse{Admitted: true, Readable: true, HasOlder: found.HasOlder, More: found.HasNewer}
+	b.channelID = found.ChannelID
 	for i, row := range found.List {
 		if row.Body != nil {
 			b.addRow(row.ID, row.Body)

@@ -25,6 +25,8 @@ type Rows struct {
 	HasOlder, HasNewer bool
 	// Root is the JSON of a thread's root, or nil if that is missing.
 	Root []byte
+	// ChannelID is the channel's surrogate key.
+	ChannelID int64
 }
 
 // Row is an event, or the placeholder of a thread's missing root.
@@ -136,6 +138,7 @@ func Page(ctx context.Context, s store.Snapshot, r access.Reader, req api.Histor
 		return page, err
 	}
 	page.Root = anchor.Root
+	page.ChannelID = anchor.ChannelID
 	from := sideArgs{
 		Reader: r, ChannelID: anchor.ChannelID, Thread: api.IDBytes(req.Thread), ArrivedAt: *anchor.ArrivedAt,
 		Seq: *anchor.Seq, MaxBytes: maxSideBytes, Budget: s.Budget(),

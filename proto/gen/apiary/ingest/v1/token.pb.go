@@ -105,7 +105,11 @@ type VerifyTokenResponse struct {
 	// person is set for an agent's turn. It is the public key by which limits count the asker, 32 bytes.
 	Person []byte `protobuf:"bytes,11,opt,name=person,proto3" json:"person,omitempty"`
 	// chat_only is set for a token or an assistant that may write, if the relay does not hold its issuer's key.
-	ChatOnly      bool `protobuf:"varint,12,opt,name=chat_only,json=chatOnly,proto3" json:"chat_only,omitempty"`
+	ChatOnly bool `protobuf:"varint,12,opt,name=chat_only,json=chatOnly,proto3" json:"chat_only,omitempty"`
+	// admitted is true if the issuer has access to the community. Release 0.8.0 does not set it.
+	Admitted bool `protobuf:"varint,13,opt,name=admitted,proto3" json:"admitted,omitempty"`
+	// owner is set if the issuer is an agent. It is the public key of the user who pays for its requests, 32 bytes.
+	Owner         []byte `protobuf:"bytes,14,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -194,6 +198,20 @@ func (x *VerifyTokenResponse) GetChatOnly() bool {
 		return x.ChatOnly
 	}
 	return false
+}
+
+func (x *VerifyTokenResponse) GetAdmitted() bool {
+	if x != nil {
+		return x.Admitted
+	}
+	return false
+}
+
+func (x *VerifyTokenResponse) GetOwner() []byte {
+	if x != nil {
+		return x.Owner
+	}
+	return nil
 }
 
 // CheckSessionsRequest is the request for CheckSessions.
@@ -556,7 +574,7 @@ const file_apiary_ingest_v1_token_proto_rawDesc = "" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x1e\n" +
 	"\n" +
 	"connecting\x18\x03 \x01(\bR\n" +
-	"connecting\"\xde\x01\n" +
+	"connecting\"\x90\x02\n" +
 	"\x13VerifyTokenResponse\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\fR\x06issuer\x12\x16\n" +
 	"\x06scopes\x18\x03 \x03(\tR\x06scopes\x12\x1a\n" +
@@ -566,7 +584,9 @@ const file_apiary_ingest_v1_token_proto_rawDesc = "" +
 	"\apartner\x18\n" +
 	" \x01(\fR\apartner\x12\x16\n" +
 	"\x06person\x18\v \x01(\fR\x06person\x12\x1b\n" +
-	"\tchat_only\x18\f \x01(\bR\bchatOnlyJ\x04\b\x01\x10\x02\"F\n" +
+	"\tchat_only\x18\f \x01(\bR\bchatOnly\x12\x1a\n" +
+	"\badmitted\x18\r \x01(\bR\badmitted\x12\x14\n" +
+	"\x05owner\x18\x0e \x01(\fR\x05ownerJ\x04\b\x01\x10\x02\"F\n" +
 	"\x14CheckSessionsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\tR\x03ids\"-\n" +

@@ -32,7 +32,7 @@ const (
 // TokenService checks the credentials of HTTP requests for the gateway.
 type TokenServiceClient interface {
 	// VerifyToken looks up an API token's secret. It returns AUTH_REQUIRED if that is unknown or has
-	// expired. The caller checks that the issuer has access to the community.
+	// expired. Unless the response says that the issuer is admitted, the caller must check that.
 	VerifyToken(ctx context.Context, in *VerifyTokenRequest, opts ...grpc.CallOption) (*VerifyTokenResponse, error)
 	// CheckSessions reports which sessions have ended.
 	CheckSessions(ctx context.Context, in *CheckSessionsRequest, opts ...grpc.CallOption) (*CheckSessionsResponse, error)
@@ -100,7 +100,7 @@ func (c *tokenServiceClient) ConsumeToken(ctx context.Context, in *ConsumeTokenR
 // TokenService checks the credentials of HTTP requests for the gateway.
 type TokenServiceServer interface {
 	// VerifyToken looks up an API token's secret. It returns AUTH_REQUIRED if that is unknown or has
-	// expired. The caller checks that the issuer has access to the community.
+	// expired. Unless the response says that the issuer is admitted, the caller must check that.
 	VerifyToken(context.Context, *VerifyTokenRequest) (*VerifyTokenResponse, error)
 	// CheckSessions reports which sessions have ended.
 	CheckSessions(context.Context, *CheckSessionsRequest) (*CheckSessionsResponse, error)

@@ -432,7 +432,9 @@ type ReadPageResponse struct {
 	// readable is true if the channel exists and the principal can read it.
 	Readable bool `protobuf:"varint,7,opt,name=readable,proto3" json:"readable,omitempty"`
 	// placeholders belong to the timeline of a channel, and count toward its limit.
-	Placeholders  []*Placeholder `protobuf:"bytes,8,rep,name=placeholders,proto3" json:"placeholders,omitempty"`
+	Placeholders []*Placeholder `protobuf:"bytes,8,rep,name=placeholders,proto3" json:"placeholders,omitempty"`
+	// channel is set for a timeline, unless its anchor is before or after. Release 0.8.0 does not set it.
+	Channel       *ChannelStatus `protobuf:"bytes,9,opt,name=channel,proto3" json:"channel,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -523,6 +525,177 @@ func (x *ReadPageResponse) GetPlaceholders() []*Placeholder {
 	return nil
 }
 
+func (x *ReadPageResponse) GetChannel() *ChannelStatus {
+	if x != nil {
+		return x.Channel
+	}
+	return nil
+}
+
+// ChannelStatus is what a client shows around a channel's messages. Package api describes the fields.
+type ChannelStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// role is the reader's role in the channel, or empty for a non-member.
+	Role string `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
+	// stands_in is true if the reader has an owner's powers, because the channel has no owner.
+	StandsIn bool `protobuf:"varint,2,opt,name=stands_in,json=standsIn,proto3" json:"stands_in,omitempty"`
+	// member_count is the number of listed members.
+	MemberCount uint32 `protobuf:"varint,3,opt,name=member_count,json=memberCount,proto3" json:"member_count,omitempty"`
+	// has_guests is true if a guest of the community can read the channel.
+	HasGuests bool `protobuf:"varint,4,opt,name=has_guests,json=hasGuests,proto3" json:"has_guests,omitempty"`
+	// guests holds the 32-byte keys of a conversation's participants who are guests.
+	Guests [][]byte `protobuf:"bytes,5,rep,name=guests,proto3" json:"guests,omitempty"`
+	// deactivated holds the 32-byte keys of a conversation's participants who have no access.
+	Deactivated [][]byte `protobuf:"bytes,6,rep,name=deactivated,proto3" json:"deactivated,omitempty"`
+	// has_turns is true if an agent's turn is unfinished.
+	HasTurns bool `protobuf:"varint,7,opt,name=has_turns,json=hasTurns,proto3" json:"has_turns,omitempty"`
+	// huddles holds the running huddles.
+	Huddles       []*Huddle `protobuf:"bytes,8,rep,name=huddles,proto3" json:"huddles,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChannelStatus) Reset() {
+	*x = ChannelStatus{}
+	mi := &file_apiary_search_v1_page_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChannelStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChannelStatus) ProtoMessage() {}
+
+func (x *ChannelStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_search_v1_page_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChannelStatus.ProtoReflect.Descriptor instead.
+func (*ChannelStatus) Descriptor() ([]byte, []int) {
+	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ChannelStatus) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *ChannelStatus) GetStandsIn() bool {
+	if x != nil {
+		return x.StandsIn
+	}
+	return false
+}
+
+func (x *ChannelStatus) GetMemberCount() uint32 {
+	if x != nil {
+		return x.MemberCount
+	}
+	return 0
+}
+
+func (x *ChannelStatus) GetHasGuests() bool {
+	if x != nil {
+		return x.HasGuests
+	}
+	return false
+}
+
+func (x *ChannelStatus) GetGuests() [][]byte {
+	if x != nil {
+		return x.Guests
+	}
+	return nil
+}
+
+func (x *ChannelStatus) GetDeactivated() [][]byte {
+	if x != nil {
+		return x.Deactivated
+	}
+	return nil
+}
+
+func (x *ChannelStatus) GetHasTurns() bool {
+	if x != nil {
+		return x.HasTurns
+	}
+	return false
+}
+
+func (x *ChannelStatus) GetHuddles() []*Huddle {
+	if x != nil {
+		return x.Huddles
+	}
+	return nil
+}
+
+// Huddle is a running huddle.
+type Huddle struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// id is the h value of the backing channel.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// peers maps the admission ID of each audio socket to its 32-byte public key.
+	Peers         map[string][]byte `protobuf:"bytes,2,rep,name=peers,proto3" json:"peers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Huddle) Reset() {
+	*x = Huddle{}
+	mi := &file_apiary_search_v1_page_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Huddle) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Huddle) ProtoMessage() {}
+
+func (x *Huddle) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_search_v1_page_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Huddle.ProtoReflect.Descriptor instead.
+func (*Huddle) Descriptor() ([]byte, []int) {
+	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Huddle) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Huddle) GetPeers() map[string][]byte {
+	if x != nil {
+		return x.Peers
+	}
+	return nil
+}
+
 // Placeholder stands for the missing root of a thread that still has replies.
 type Placeholder struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -538,7 +711,7 @@ type Placeholder struct {
 
 func (x *Placeholder) Reset() {
 	*x = Placeholder{}
-	mi := &file_apiary_search_v1_page_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -550,7 +723,7 @@ func (x *Placeholder) String() string {
 func (*Placeholder) ProtoMessage() {}
 
 func (x *Placeholder) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_page_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -563,7 +736,7 @@ func (x *Placeholder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placeholder.ProtoReflect.Descriptor instead.
 func (*Placeholder) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{5}
+	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Placeholder) GetId() []byte {
@@ -608,7 +781,7 @@ type Thread struct {
 
 func (x *Thread) Reset() {
 	*x = Thread{}
-	mi := &file_apiary_search_v1_page_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -620,7 +793,7 @@ func (x *Thread) String() string {
 func (*Thread) ProtoMessage() {}
 
 func (x *Thread) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_page_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -633,7 +806,7 @@ func (x *Thread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Thread.ProtoReflect.Descriptor instead.
 func (*Thread) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{6}
+	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Thread) GetRoot() []byte {
@@ -710,7 +883,7 @@ const file_apiary_search_v1_page_proto_rawDesc = "" +
 	"\x10after_created_at\x18\x03 \x01(\x03R\x0eafterCreatedAt\x12\x19\n" +
 	"\bafter_id\x18\x04 \x01(\fR\aafterId\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12!\n" +
-	"\fnewest_first\x18\x06 \x01(\bR\vnewestFirst\"\xa0\x02\n" +
+	"\fnewest_first\x18\x06 \x01(\bR\vnewestFirst\"\xdb\x02\n" +
 	"\x10ReadPageResponse\x12\x12\n" +
 	"\x04rows\x18\x01 \x03(\fR\x04rows\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1b\n" +
@@ -719,7 +892,25 @@ const file_apiary_search_v1_page_proto_rawDesc = "" +
 	"\athreads\x18\x05 \x03(\v2\x18.apiary.search.v1.ThreadR\athreads\x12\x1a\n" +
 	"\badmitted\x18\x06 \x01(\bR\badmitted\x12\x1a\n" +
 	"\breadable\x18\a \x01(\bR\breadable\x12A\n" +
-	"\fplaceholders\x18\b \x03(\v2\x1d.apiary.search.v1.PlaceholderR\fplaceholders\"R\n" +
+	"\fplaceholders\x18\b \x03(\v2\x1d.apiary.search.v1.PlaceholderR\fplaceholders\x129\n" +
+	"\achannel\x18\t \x01(\v2\x1f.apiary.search.v1.ChannelStatusR\achannel\"\x8d\x02\n" +
+	"\rChannelStatus\x12\x12\n" +
+	"\x04role\x18\x01 \x01(\tR\x04role\x12\x1b\n" +
+	"\tstands_in\x18\x02 \x01(\bR\bstandsIn\x12!\n" +
+	"\fmember_count\x18\x03 \x01(\rR\vmemberCount\x12\x1d\n" +
+	"\n" +
+	"has_guests\x18\x04 \x01(\bR\thasGuests\x12\x16\n" +
+	"\x06guests\x18\x05 \x03(\fR\x06guests\x12 \n" +
+	"\vdeactivated\x18\x06 \x03(\fR\vdeactivated\x12\x1b\n" +
+	"\thas_turns\x18\a \x01(\bR\bhasTurns\x122\n" +
+	"\ahuddles\x18\b \x03(\v2\x18.apiary.search.v1.HuddleR\ahuddles\"\x8d\x01\n" +
+	"\x06Huddle\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x129\n" +
+	"\x05peers\x18\x02 \x03(\v2#.apiary.search.v1.Huddle.PeersEntryR\x05peers\x1a8\n" +
+	"\n" +
+	"PeersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"R\n" +
 	"\vPlaceholder\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\rR\x05index\x12\x1d\n" +
@@ -746,31 +937,37 @@ func file_apiary_search_v1_page_proto_rawDescGZIP() []byte {
 	return file_apiary_search_v1_page_proto_rawDescData
 }
 
-var file_apiary_search_v1_page_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_apiary_search_v1_page_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_apiary_search_v1_page_proto_goTypes = []any{
 	(*ReadPageRequest)(nil),  // 0: apiary.search.v1.ReadPageRequest
 	(*TimelineRows)(nil),     // 1: apiary.search.v1.TimelineRows
 	(*WindowRows)(nil),       // 2: apiary.search.v1.WindowRows
 	(*ReplyRows)(nil),        // 3: apiary.search.v1.ReplyRows
 	(*ReadPageResponse)(nil), // 4: apiary.search.v1.ReadPageResponse
-	(*Placeholder)(nil),      // 5: apiary.search.v1.Placeholder
-	(*Thread)(nil),           // 6: apiary.search.v1.Thread
-	(*v1.Principal)(nil),     // 7: apiary.common.v1.Principal
-	(*v1.Filter)(nil),        // 8: apiary.common.v1.Filter
+	(*ChannelStatus)(nil),    // 5: apiary.search.v1.ChannelStatus
+	(*Huddle)(nil),           // 6: apiary.search.v1.Huddle
+	(*Placeholder)(nil),      // 7: apiary.search.v1.Placeholder
+	(*Thread)(nil),           // 8: apiary.search.v1.Thread
+	nil,                      // 9: apiary.search.v1.Huddle.PeersEntry
+	(*v1.Principal)(nil),     // 10: apiary.common.v1.Principal
+	(*v1.Filter)(nil),        // 11: apiary.common.v1.Filter
 }
 var file_apiary_search_v1_page_proto_depIdxs = []int32{
-	7, // 0: apiary.search.v1.ReadPageRequest.principal:type_name -> apiary.common.v1.Principal
-	1, // 1: apiary.search.v1.ReadPageRequest.timeline:type_name -> apiary.search.v1.TimelineRows
-	2, // 2: apiary.search.v1.ReadPageRequest.window:type_name -> apiary.search.v1.WindowRows
-	3, // 3: apiary.search.v1.ReadPageRequest.replies:type_name -> apiary.search.v1.ReplyRows
-	8, // 4: apiary.search.v1.WindowRows.filter:type_name -> apiary.common.v1.Filter
-	6, // 5: apiary.search.v1.ReadPageResponse.threads:type_name -> apiary.search.v1.Thread
-	5, // 6: apiary.search.v1.ReadPageResponse.placeholders:type_name -> apiary.search.v1.Placeholder
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	10, // 0: apiary.search.v1.ReadPageRequest.principal:type_name -> apiary.common.v1.Principal
+	1,  // 1: apiary.search.v1.ReadPageRequest.timeline:type_name -> apiary.search.v1.TimelineRows
+	2,  // 2: apiary.search.v1.ReadPageRequest.window:type_name -> apiary.search.v1.WindowRows
+	3,  // 3: apiary.search.v1.ReadPageRequest.replies:type_name -> apiary.search.v1.ReplyRows
+	11, // 4: apiary.search.v1.WindowRows.filter:type_name -> apiary.common.v1.Filter
+	8,  // 5: apiary.search.v1.ReadPageResponse.threads:type_name -> apiary.search.v1.Thread
+	7,  // 6: apiary.search.v1.ReadPageResponse.placeholders:type_name -> apiary.search.v1.Placeholder
+	5,  // 7: apiary.search.v1.ReadPageResponse.channel:type_name -> apiary.search.v1.ChannelStatus
+	6,  // 8: apiary.search.v1.ChannelStatus.huddles:type_name -> apiary.search.v1.Huddle
+	9,  // 9: apiary.search.v1.Huddle.peers:type_name -> apiary.search.v1.Huddle.PeersEntry
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_page_proto_init() }
@@ -789,7 +986,7 @@ func file_apiary_search_v1_page_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_page_proto_rawDesc), len(file_apiary_search_v1_page_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -20,6 +20,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -127,6 +128,7 @@ type verifyArgs struct {
 
 type verifyRow struct {
 	api.Token
+	Admission
 	NeedsTouch bool
 }
 
@@ -139,7 +141,9 @@ UPDATE ingest.credentials t SET last_used_at = now() WHERE t.community_id = $1 A
 // sqlVerify must not write, or nobody could read while the database is read-only. A session counts as
 // used only when it opens a socket.
 var sqlVerify = stmt.Query[verifyArgs, verifyRow](`
-SELECT ` + columns + `, (@connecting OR t.kind <> 'session') AND ` + isUntouched + ` AS needs_touch
+SELECT ` + columns + `, (@connecting OR t.kind <> 'session') AND ` + isUntouched + ` AS needs_touch,
+    ` + access.Admitted("@community", "t.issuer") + ` AS admitted,
+    (SELECT a.owner FROM ingest.agents_by_pubkey(@community, t.issuer) AS a) AS owner
 FROM ingest.credentials t
 WHERE t.community_id = @community AND t.id = @id AND ` + ValidUntil + ` > now() AND ` + IsUsable)
 
@@ -278,7 +282,7 @@ func (s *Server) ListTokens(ctx context.Context, c httpapi.Caller, in api.TokenQ
 	return list, err
 }
 
-// VerifyToken returns what a secret permits, and records its use.
+// VerifyToken returns what a secret permits and whether its issuer is admitted, and records its use.
 func (s *Server) VerifyToken(
 	ctx context.Context, req *ingestv1.VerifyTokenRequest,
 ) (*ingestv1.VerifyTokenResponse, error) {
@@ -300,13 +304,20 @@ func (s *Server) VerifyToken(
 	}
 	return &ingestv1.VerifyTokenResponse{
 		Id: t.ID, Issuer: t.Issuer[:], Scopes: t.Scopes, Channels: t.Channels, Partner: partner, Origin: string(t.Origin),
-		Person: person, ChatOnly: chatOnly,
+		Person: person, ChatOnly: chatOnly, Admitted: t.Admitted, Owner: t.Owner,
 	}, txn.RPCError(err, "verify the API token")
+}
+
+// Admission is as in ingestv1.VerifyTokenResponse.
+type Admission struct {
+	Admitted bool
+	Owner    []byte
 }
 
 // Verified is a credential whose secret a client has presented.
 type Verified struct {
 	api.Token
+	Admission
 	// Origin is that of the writes that the credential makes.
 	Origin origin.Origin
 	// Person is as in api.Turn. It is zero unless the credential is a turn's.
@@ -332,10 +343,11 @@ func Verify(ctx context.Context, r txn.Reader, secret []byte, connecting bool) (
 	case t.Kind == api.TurnCredential:
 		turn, err := readTurn(ctx, r, id)
 		t.Channels = turn.Channels
-		return Verified{Token: t, Origin: TurnOrigin(turn.Origin, id, turn.Asker, t.Issuer), Person: turn.Person}, err
+		from := TurnOrigin(turn.Origin, id, turn.Asker, t.Issuer)
+		return Verified{Token: t, Admission: row.Admission, Origin: from, Person: turn.Person}, err
 	}
 	step := origin.Step{Means: origin.Means(t.Kind), Credential: id, Person: t.Issuer}
-	return Verified{Token: t, Origin: origin.New(step)}, nil
+	return Verified{Token: t, Admission: row.Admission, Origin: origin.New(step)}, nil
 }
 
 // Prune deletes up to limit tokens that expired before the given time and returns their number.

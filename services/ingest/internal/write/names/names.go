@@ -64,10 +64,7 @@ SELECT q.pubkey, coalesce(n.name, '') AS name, n.borrowed IS TRUE AS borrowed,
 FROM unnest(@keys::bytea[]) AS q (pubkey)
 LEFT JOIN LATERAL (SELECT * FROM ingest.shown_names n WHERE n.community_id = @community
     AND n.pubkey = q.pubkey OFFSET 0) AS n ON true
-CROSS JOIN LATERAL (SELECT `+access.CurrentKey("@community", "q.pubkey")+` AS pubkey OFFSET 0) AS person
-CROSS JOIN LATERAL (SELECT CASE WHEN NOT `+access.Deactivated("@community", "person.pubkey")+`
-        THEN CASE WHEN `+access.Guest("@community", "person.pubkey")+` THEN 'guest' ELSE '' END
-    WHEN `+access.Retired("@community", "person.pubkey")+` THEN '' ELSE 'deactivated' END AS standing OFFSET 0) AS s
+CROSS JOIN LATERAL (SELECT `+access.Standing("@community", "q.pubkey")+` AS standing OFFSET 0) AS s
 WHERE (n.name IS NOT NULL OR s.standing <> '') AND `+access.Admitted("@community", "@actor")+`
     AND (q.pubkey = @actor OR NOT `+access.Guest("@community", "@actor")+`
         OR `+access.SharesChannel("@community", "@actor", "q.pubkey")+`)
