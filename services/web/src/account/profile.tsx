@@ -2,11 +2,10 @@ import { FileInput, Group, Stack, Text, Textarea, TextInput, UnstyledButton } fr
 import { modals } from "@mantine/modals";
 import { npubEncode } from "nostr-tools/nip19";
 import { navigate } from "wouter/use-hash-location";
-import { Kind } from "../relay/events";
 import { upload } from "../relay/media";
 import { me } from "../relay/session";
 import { describeStatus, useAgentStatus, useOwner } from "../state/agents";
-import { changeChannel, channelPath } from "../state/channels";
+import { channelPath, openConversation } from "../state/channels";
 import {
   currentKey,
   saveProfile,
@@ -81,8 +80,8 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
     .filter(Boolean)
     .join(" · ");
   const isGuest = useIsGuest();
-  const openConversation = async () => {
-    navigate(channelPath(await changeChannel(Kind.OpenConversation, ["p", pubkey])));
+  const showConversation = async () => {
+    navigate(channelPath(await openConversation([pubkey])));
     modals.closeAll();
   };
   return (
@@ -119,7 +118,7 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
       <CopyField label="Public key" value={npubEncode(pubkey)} />
       {pubkey === me() && (shown?.borrowed || (!role && !isGuest)) && <LostKeyButton />}
       {pubkey !== me() && pubkey !== relayKey && !isGuest && !imported && !hasLeft && (
-        <ActionButton size="sm" variant="filled" action={openConversation}>
+        <ActionButton size="sm" variant="filled" action={showConversation}>
           Send a message
         </ActionButton>
       )}

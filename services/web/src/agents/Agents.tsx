@@ -4,12 +4,11 @@ import { Bot, Ellipsis, Plus } from "lucide-react";
 import { useState } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { useChannelLabel } from "../chat/ChannelLabel";
-import { Kind } from "../relay/events";
 import { useApi } from "../relay/http";
 import type { Agent, AgentHost } from "../relay/schema";
 import { me } from "../relay/session";
 import { describeStatus } from "../state/agents";
-import { changeChannel, channelPath, useChannel } from "../state/channels";
+import { channelPath, openConversation, useChannel } from "../state/channels";
 import { isManager, markedName, useIsGuest, useMyRole, useProfiles } from "../state/people";
 import { ActionButton, IconButton, showError } from "../ui/actions";
 import { formatNumber, plural } from "../ui/format";
@@ -91,8 +90,7 @@ interface AgentCardProps {
 
 function AgentCard({ agent, manages, token, onToken }: AgentCardProps) {
   const isGuest = useIsGuest();
-  const openConversation = async () =>
-    navigate(channelPath(await changeChannel(Kind.OpenConversation, ["p", agent.pubkey])));
+  const showConversation = async () => navigate(channelPath(await openConversation([agent.pubkey])));
   const isOwn = agent.owner === me();
   const channels = agent.channels ?? [];
   return (
@@ -106,7 +104,7 @@ function AgentCard({ agent, manages, token, onToken }: AgentCardProps) {
           <Status tone={tones[agent.status]}>{describeStatus(agent.status)}</Status>
           {agent.waiting > 0 && <Status tone="warn">{plural(agent.waiting, "prompt")} waiting</Status>}
         </Group>
-        {!isGuest && (isOwn || !manages) && <ActionButton action={openConversation}>Message</ActionButton>}
+        {!isGuest && (isOwn || !manages) && <ActionButton action={showConversation}>Message</ActionButton>}
         {manages && (
           <Menu width={200} position="bottom-end">
             <Menu.Target>

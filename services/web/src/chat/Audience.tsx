@@ -8,7 +8,7 @@ import { openChannelMembers } from "./ChannelMembers";
 
 /** Says above an editor that guests will read the text, or who will not. It omits the editor if nobody will. */
 export function Audience({ channel, children }: PropsWithChildren<{ channel: Channel }>) {
-  useCurrentStanding(channel.peers);
+  useCurrentStanding(channel.peers, { inPage: true });
   const peers = useProfiles(channel.peers);
   const isGuest = useIsGuest();
   const left = peers.filter(({ shown }) => shown?.standing === "deactivated");

@@ -1,10 +1,11 @@
 import { ActionIcon, Button, Group } from "@mantine/core";
 import { NotebookText, Pin, Star, Users } from "lucide-react";
+import { useEffect } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { HuddleButton } from "../huddle";
 import { stars } from "../state/channelFlags";
 import { type Channel, ensureJoined, useChannelName } from "../state/channels";
-import { useLiveMembership } from "../state/members";
+import { followNewcomers } from "../state/members";
 import { useProfiles } from "../state/people";
 import { useStatus } from "../state/status";
 import { ActionButton, IconButton, quietButton, showError } from "../ui/actions";
@@ -32,7 +33,7 @@ export function ChannelHeader({ channel }: { channel: Channel }) {
 }
 
 function ChannelActions({ channel }: { channel: Channel }) {
-  useLiveMembership(channel);
+  useEffect(() => followNewcomers(channel.id, channel.type === "open"), [channel.id, channel.type]);
   const peers = useProfiles(channel.peers);
   const isAlone = peers.length > 0 && peers.every(({ shown }) => shown?.standing === "deactivated");
   const count = channel.memberCount;

@@ -5,7 +5,7 @@ import { Bell, BellOff, Lock, X } from "lucide-react";
 import { useEffect, useState } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { AgentWork } from "../agents";
-import { useKnowsAgent, watchActivity, watchTurns } from "../state/activity";
+import { watchActivity } from "../state/activity";
 import { type Channel, channelPath, useChannel, useChannelLoading } from "../state/channels";
 import { watch } from "../state/messages";
 import type { Order } from "../state/ranking";
@@ -39,8 +39,6 @@ export function ChannelView({ id, thread, message }: ChannelViewProps) {
   useEffect(() => channel && watch(channel.id), [channel]);
   const available = Boolean(channel);
   useEffect(() => (available ? watchActivity(id) : undefined), [available, id]);
-  const hasTurns = (useKnowsAgent() || Boolean(thread)) && available;
-  useEffect(() => (hasTurns ? watchTurns(id) : undefined), [hasTurns, id]);
   useTypeAnywhere();
   const [ranking, setRanking] = useState<Order>();
   useEffect(() => {

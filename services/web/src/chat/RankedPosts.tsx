@@ -4,9 +4,9 @@ import { useEffect, useMemo, useState } from "react";
 import useSWR from "swr";
 import { Link } from "wouter";
 import { type Event, Kind, tagValue, threadSummaryKind } from "../relay/events";
-import { api } from "../relay/http";
 import type { ThreadSummary } from "../relay/schema";
 import { subscribe } from "../relay/socket";
+import { fetchHistory } from "../state/activity";
 import { type Channel, channelPath } from "../state/channels";
 import { type Order, type RankedPost, rankPosts } from "../state/ranking";
 import { fetchVotes } from "../state/votes";
@@ -37,9 +37,7 @@ async function fetchPosts(channel: string, pages: number) {
   let before: string | undefined;
   let hasOlder = true;
   for (let count = 0; hasOlder && count < pages; count++) {
-    const page = await api("POST /api/history", {
-      body: { channel, kinds: [Kind.ForumPost], limit: pageSize, before },
-    });
+    const page = await fetchHistory({ channel, kinds: [Kind.ForumPost], limit: pageSize, before });
     const ids = page.messages.map(({ id }) => id);
     events.push(...page.messages, ...page.related, ...(await fetchVotes(channel, ids)));
     threads.push(...page.threads);

@@ -3,7 +3,7 @@ import { navigate } from "wouter/use-hash-location";
 import { Kind } from "../relay/events";
 import { script } from "../relay/scripts";
 import { me } from "../relay/session";
-import { type Channel, changeChannel, channelPath } from "../state/channels";
+import { type Channel, changeChannel, channelPath, openConversation } from "../state/channels";
 import { searchPath } from "../state/links";
 import { hasOtherOwner, membersOf, useMembers } from "../state/members";
 import { profileOf } from "../state/people";
@@ -55,7 +55,7 @@ export function openCreateChannel() {
 
 /** Shows the conversation with one person, after creating it if necessary. */
 export async function openConversationWith(pubkey: string) {
-  navigate(channelPath(await changeChannel(Kind.OpenConversation, ["p", pubkey])));
+  navigate(channelPath(await openConversation([pubkey])));
 }
 
 /** Opens the search with an operator for one channel or conversation, followed by text. */
@@ -72,7 +72,7 @@ export function openNewConversation() {
     body: <PeopleField autoFocus exclude={[]} />,
     submit: "Start",
     onSubmit: async (field) =>
-      navigate(channelPath(await changeChannel(Kind.OpenConversation, ...peopleTags(field("people"))))),
+      navigate(channelPath(await openConversation(peopleTags(field("people")).map(([, key = ""]) => key)))),
   });
 }
 

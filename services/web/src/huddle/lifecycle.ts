@@ -1,42 +1,16 @@
 // The events that start and end a huddle. See services/docs/reference/huddles.md.
 
 import { useMemo } from "react";
-import { type Event, Kind, parseObject, tagValue } from "../relay/events";
+import { Kind } from "../relay/events";
 import { publish } from "../relay/socket";
-import { useHuddleEvents } from "../state/activity";
+import { useHuddles } from "../state/activity";
 import { backingChannelTtl } from "../state/channels";
-
-const { HuddleStarted: Started, HuddleJoined: Joined, HuddleLeft: Left, HuddleEnded: Ended } = Kind;
-
-export interface Huddle {
-  /** The ID of the backing channel. */
-  id: string;
-  /** The distinct public keys in the room. */
-  participants: string[];
-}
-
-const contentOf = (event: Event) =>
-  parseObject<{ ephemeral_channel_id: string; admission_id: string }>(event.content);
-
-/** Returns the huddle in progress that has the most participants. The order of events does not matter. */
-function currentHuddle(events: Event[]): Huddle | undefined {
-  const ofKind = (kind: number) => events.filter((event) => event.kind === kind);
-  const idOf = (event: Event) => contentOf(event).ephemeral_channel_id;
-  const ended = new Set(ofKind(Ended).map(idOf));
-  const left = new Set(ofKind(Left).map((event) => contentOf(event).admission_id));
-  const present = ofKind(Joined).filter((event) => !left.has(contentOf(event).admission_id));
-  const keysIn = (id: string) =>
-    present.filter((event) => idOf(event) === id).map((event) => tagValue(event, "p"));
-  return [...new Set([...ofKind(Started), ...present].map(idOf))]
-    .filter((id): id is string => typeof id === "string" && !ended.has(id))
-    .map((id) => ({ id, participants: [...new Set(keysIn(id))] }))
-    .sort((a, b) => b.participants.length - a.participants.length || a.id.localeCompare(b.id))[0];
-}
+import { largestHuddle } from "../state/huddles";
 
 /** Returns the huddle of the open channel. loaded is false until it is known whether there is one. */
 export function useHuddle(channel: string) {
-  const events = useHuddleEvents((channels) => channels[channel]);
-  return useMemo(() => ({ loaded: Boolean(events), huddle: events && currentHuddle(events) }), [events]);
+  const huddles = useHuddles((channels) => channels[channel]);
+  return useMemo(() => ({ loaded: Boolean(huddles), huddle: huddles && largestHuddle(huddles) }), [huddles]);
 }
 
 const announce = (kind: number, channel: string, id: string) =>
@@ -52,7 +26,7 @@ export async function startHuddle(channel: string): Promise<string> {
     ["ttl", backingChannelTtl],
   ]);
   try {
-    await announce(Started, channel, id);
+    await announce(Kind.HuddleStarted, channel, id);
   } catch (error) {
     await publish(Kind.DeleteChannel, [["h", id]]).catch(() => {}); // otherwise the relay archives it
     throw error;
@@ -60,4 +34,4 @@ export async function startHuddle(channel: string): Promise<string> {
   return id;
 }
 
-export const endHuddle = (channel: string, id: string) => announce(Ended, channel, id);
+export const endHuddle = (channel: string, id: string) => announce(Kind.HuddleEnded, channel, id);

@@ -3772,6 +3772,25 @@ export interface components {
             /** @description next is the cursor of the next page. It is absent on the last page. */
             next?: string;
         };
+        /** @description ChannelStatus is what a client shows around a channel's messages. */
+        ChannelStatus: {
+            /** @description role is the caller's role in the channel. It is absent for a non-member. */
+            role?: string;
+            /** @description stands_in is true if the caller has an owner's powers, because the channel has no owner. */
+            stands_in?: boolean;
+            /** @description member_count is the same number as in the list of channels. */
+            member_count: number;
+            /** @description has_guests is true if a guest of the community can read the channel. */
+            has_guests?: boolean;
+            /** @description guests lists the participants of a conversation who are guests of the community. */
+            guests?: string[];
+            /** @description deactivated lists the participants of a conversation who have lost access to the community. */
+            deactivated?: string[];
+            /** @description has_turns is true if an agent's turn is unfinished. It is absent for an API token, which cannot list turns. */
+            has_turns?: boolean;
+            /** @description huddles lists the running huddles. It is absent for an API token, which cannot read who joins one. */
+            huddles?: components["schemas"]["Huddle"][];
+        };
         /** @description Claim redeems an invite. */
         Claim: {
             code: string;
@@ -4303,6 +4322,8 @@ export interface components {
             related: components["schemas"]["Event"][];
             has_older: boolean;
             has_newer: boolean;
+            /** @description channel is from the same moment as the messages. It is absent if the anchor is before or after. */
+            channel?: components["schemas"]["ChannelStatus"];
         };
         /** @description HistoryRequest selects a page. Without an anchor, it selects the newest messages. */
         HistoryRequest: {
@@ -4394,6 +4415,15 @@ export interface components {
             approved_client_id?: string;
             /** @description quotas holds the overrides of the relay's default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1 or null. Changed by: operator. */
             quotas?: components["schemas"]["Quotas"];
+        };
+        /** @description Huddle is a running huddle. */
+        Huddle: {
+            /** @description id is the id of the backing channel. */
+            id: string;
+            /** @description peers maps the admission_id of each audio socket, as in kinds 48101 and 48102, to its participant. */
+            peers: {
+                [key: string]: string;
+            };
         };
         /** @description IDList lists events. */
         IDList: {
@@ -5879,6 +5909,7 @@ export type Channel = components['schemas']['Channel'];
 export type ChannelInvite = components['schemas']['ChannelInvite'];
 export type ChannelInviteList = components['schemas']['ChannelInviteList'];
 export type ChannelPage = components['schemas']['ChannelPage'];
+export type ChannelStatus = components['schemas']['ChannelStatus'];
 export type Claim = components['schemas']['Claim'];
 export type Claimed = components['schemas']['Claimed'];
 export type ClockConfirmation = components['schemas']['ClockConfirmation'];
@@ -5931,6 +5962,7 @@ export type HoldPage = components['schemas']['HoldPage'];
 export type HoldRecord = components['schemas']['HoldRecord'];
 export type HostRequest = components['schemas']['HostRequest'];
 export type HostSettings = components['schemas']['HostSettings'];
+export type Huddle = components['schemas']['Huddle'];
 export type IDList = components['schemas']['IDList'];
 export type Invite = components['schemas']['Invite'];
 export type InviteCode = components['schemas']['InviteCode'];

@@ -1,68 +1,98 @@
-// What is going on in the open channel: typing, huddles and agents' turns. Other channels do without,
-// because these events are frequent. All share a subscription, which keeps a reload cheap.
+// What is going on in the open channel: its members, huddles, agents' turns and typing (ADR 256).
+//
+// The channel's page says how things stand. Stored changes arrive with the messages, whose subscription has
+// started before the page, so that none is missed. Only the frequent, ephemeral events need another.
 
 import { create } from "zustand";
-import { type Event, Kind, now } from "../relay/events";
-import { api } from "../relay/http";
+import { type Event, Kind, now, tagValue } from "../relay/events";
+import { api, query } from "../relay/http";
+import type { ChannelStatus, HistoryPage, HistoryRequest, Huddle } from "../relay/schema";
 import { subscribe } from "../relay/socket";
-import { receiveTyping } from "./messages";
-import { usePeople } from "./people";
+import { expectMembership, loadMemberships, peersIn } from "./channels";
+import { applyHuddleEvent, huddleKinds } from "./huddles";
+import { receiveMembership } from "./members";
+import { onChannelEvent, receiveTyping } from "./messages";
+import { confirmStandings } from "./people";
 import { maxHuddleSeconds } from "./timeline";
 import { currentTurns, loadTurns, receiveProgress, setTurns } from "./turns";
 
 /** How often unfinished turns are loaded again. No event reports that an agent has gone offline. */
 const turnsRefreshMs = 10_000;
 
-const huddleKinds = [Kind.HuddleStarted, Kind.HuddleJoined, Kind.HuddleLeft, Kind.HuddleEnded];
+/** The running huddles of the open channel. The entry is missing until its page has arrived. */
+export const useHuddles = create<Partial<Record<string, Huddle[]>>>(() => ({}));
 
-/** The events of recent huddles by channel. An entry is missing until they are loaded. */
-export const useHuddleEvents = create<Partial<Record<string, Event[]>>>(() => ({}));
+/** The open channel, and the IDs of the messages in its latest page. */
+let open: { channel: string; loaded: Set<string> } | undefined;
+/** The channel of each page that is on its way. */
+const awaited = new Set<{ channel: string }>();
+
+function refreshTurns(channel: string) {
+  const fetchList = async () => {
+    const { turns } = await api("GET /api/channels/{channel}/turns", { path: { channel } });
+    return open?.channel === channel ? turns : currentTurns();
+  };
+  loadTurns(fetchList).catch(console.warn);
+}
 
 /** Follows a channel's activity, and returns a function to stop. */
 export function watchActivity(channel: string) {
-  const events = new Map<string, Event>();
-  let loaded = false;
-  const update = () => useHuddleEvents.setState({ [channel]: [...events.values()] }, true);
+  open = { channel, loaded: new Set() };
   const close = subscribe({
-    filters: [
-      { kinds: huddleKinds, "#h": [channel], since: now() - maxHuddleSeconds, limit: 500 },
-      { kinds: [Kind.TurnProgress, Kind.Typing], "#h": [channel], limit: 0 },
-    ],
-    onEvent: (event) => {
-      if (event.kind === Kind.TurnProgress) return receiveProgress(event);
-      if (event.kind === Kind.Typing) return receiveTyping(event);
-      events.set(event.id, event);
-      if (loaded) update();
-    },
-    onGap: () => events.clear(),
-    onStart: () => {
-      loaded = true;
-      update();
-    },
+    filters: [{ kinds: [Kind.TurnProgress, Kind.Typing], "#h": [channel], limit: 0 }],
+    onEvent: (event) => (event.kind === Kind.Typing ? receiveTyping(event) : receiveProgress(event)),
   });
+  const stop = onChannelEvent((event) => {
+    if ((tagValue(event, "h") || tagValue(event, "d")) !== channel) return;
+    const mayBeCounted = open?.loaded.has(event.id) || [...awaited].some((page) => page.channel === channel);
+    receiveMembership(channel, event, mayBeCounted);
+    const huddles = useHuddles.getState()[channel];
+    if (huddles && huddleKinds.includes(event.kind))
+      useHuddles.setState({ [channel]: applyHuddleEvent(huddles, event) });
+  });
+  const timer = setInterval(
+    () => currentTurns().length > 0 && !document.hidden && refreshTurns(channel),
+    turnsRefreshMs,
+  );
   return () => {
     close();
+    stop();
+    clearInterval(timer);
+    open = undefined;
     setTurns([]);
-    useHuddleEvents.setState({}, true);
+    useHuddles.setState({}, true);
   };
 }
 
-/** Reports whether the app has shown an agent. Until then, it saves the request for a channel's turns. */
-export const useKnowsAgent = () =>
-  usePeople(({ profiles }) => Object.values(profiles).some(({ shown }) => shown?.owner));
+/** Replaces the status that a page lacks while replicas of 0.8.0 still serve. */
+async function fetchStatus(channel: string): Promise<Partial<ChannelStatus>> {
+  const filter = { kinds: huddleKinds, "#h": [channel], since: now() - maxHuddleSeconds, limit: 500 };
+  const [events] = await Promise.all([query(filter), loadMemberships([channel])]);
+  const inOrder = events.toSorted((a, b) => a.kind - b.kind);
+  return { huddles: inOrder.reduce(applyHuddleEvent, []), has_turns: true };
+}
 
-/** Loads a channel's unfinished turns, keeps them current, and returns a function to stop. */
-export function watchTurns(channel: string) {
-  let watching = true;
-  const fetchList = async () => {
-    const { turns } = await api("GET /api/channels/{channel}/turns", { path: { channel } });
-    return watching ? turns : currentTurns();
-  };
-  const load = () => loadTurns(fetchList).catch(console.warn);
-  const timer = setInterval(() => currentTurns().length > 0 && !document.hidden && load(), turnsRefreshMs);
-  void load();
-  return () => {
-    watching = false;
-    clearInterval(timer);
-  };
+/** Fetches a page of a watched channel, and applies the channel's status in it. */
+export async function fetchHistory(body: HistoryRequest): Promise<HistoryPage> {
+  if (body.before || body.after) return api("POST /api/history", { body });
+  const { channel } = body;
+  const request = { channel };
+  const received: Event[] = [];
+  const stop = onChannelEvent((event) => tagValue(event, "h") === channel && received.push(event));
+  const applyMembership = expectMembership(channel);
+  awaited.add(request);
+  try {
+    const page = await api("POST /api/history", { body });
+    if (page.channel) applyMembership(page.channel);
+    const status = page.channel ?? (await fetchStatus(channel));
+    if (open?.channel !== channel) return page;
+    if (!body.thread) open.loaded = new Set(page.messages.map(({ id }) => id));
+    useHuddles.setState({ [channel]: received.reduce(applyHuddleEvent, status.huddles ?? []) });
+    if (status.has_turns) refreshTurns(channel);
+    confirmStandings(peersIn(channel), status);
+    return page;
+  } finally {
+    stop();
+    awaited.delete(request);
+  }
 }

@@ -10,7 +10,7 @@ import { batch, chunks } from "../relay/batch";
 import type { Subscription } from "../relay/connection";
 import { type Event, Kind, tagsNamed, tagValue, tagValues } from "../relay/events";
 import { keepTrying, retry } from "../relay/retry";
-import type { ChannelPage, Channel as ListedChannel } from "../relay/schema";
+import type { ChannelPage, ChannelStatus, Channel as ListedChannel } from "../relay/schema";
 import type { Clock } from "../relay/timers";
 
 /** The relay accepts 128 channels in a subscription that also asks for stored events. */
@@ -123,7 +123,7 @@ export class ChannelState {
   #pinLists = new Map<string, Event>();
   /** The serial number that last established whether a channel is visible. */
   #checked = new Map<string, number>();
-  #memberships = new Map<string, Membership & { serial: number; loadedAt: number }>();
+  #memberships = new Map<string, Membership & { serial: number }>();
   /** The channels that have a subscription. Each promise resolves when the stored events are applied. */
   #followed = new Map<string, Promise<void>>();
   #lastSerial = 0;
@@ -144,8 +144,11 @@ export class ChannelState {
 
   membershipIn = (id: string): Membership | undefined => this.#memberships.get(id);
 
-  /** Returns the milliseconds since a membership was loaded. */
-  membershipAge = (id: string) => this.environment.clock.now() - (this.#memberships.get(id)?.loadedAt ?? 0);
+  /** Returns the function that applies the membership in a page that is about to be requested. */
+  expectMembership = (id: string) => {
+    const serial = ++this.#lastSerial;
+    return (status: ChannelStatus) => this.#applyMemberships(serial, [{ ...status, id }], []);
+  };
 
   adjustMemberCount = (id: string, change: number) => {
     const membership = this.#memberships.get(id);
@@ -302,10 +305,9 @@ export class ChannelState {
   }
 
   /** Applies listed channels. The user is in none of the others among asked. */
-  #applyMemberships(serial: number, listed: ListedChannel[], asked: string[]) {
+  #applyMemberships(serial: number, listed: (ChannelStatus & { id: string })[], asked: string[]) {
     const byId = new Map(listed.map((channel) => [channel.id, channel]));
     const ids = [...byId.keys(), ...asked];
-    const loadedAt = this.environment.clock.now();
     for (const id of ids) {
       const known = this.#memberships.get(id);
       if (serial <= (known?.serial ?? 0)) continue;
@@ -316,7 +318,6 @@ export class ChannelState {
         memberCount: member_count,
         hasGuests: has_guests,
         serial,
-        loadedAt,
       });
     }
     this.#publish(ids);

@@ -29,7 +29,7 @@ const state = new ChannelState({
 
 const useStore = state.store;
 
-export const { adjustMemberCount, loadMemberships, membershipAge, membershipIn } = state;
+export const { adjustMemberCount, expectMembership, loadMemberships, membershipIn } = state;
 
 /** Returns the channels that the user has joined, including conversations and archived channels. */
 export const joinedChannels = () => useStore.getState().joined ?? [];
@@ -147,6 +147,18 @@ export async function changeChannel(kind: number, ...tags: string[][]): Promise<
   await state.refreshChannel(id);
   refreshLists();
   return id;
+}
+
+/** Returns the other users in a conversation that is loaded. */
+export const peersIn = (id: string) => useStore.getState().byId.get(id)?.peers ?? [];
+
+/** Returns the ID of the user's conversation with some people, after creating it if necessary. */
+export async function openConversation(pubkeys: string[]): Promise<string> {
+  const wanted = new Set(pubkeys.filter((pubkey) => pubkey !== me()));
+  const matches = ({ type, archived, peers }: Channel) =>
+    type === "direct" && !archived && peers.length === wanted.size && peers.every((key) => wanted.has(key));
+  const tags = pubkeys.map((pubkey) => ["p", pubkey]);
+  return joinedChannels().find(matches)?.id ?? changeChannel(Kind.OpenConversation, ...tags);
 }
 
 export async function ensureJoined(channel?: Channel) {

@@ -1,12 +1,10 @@
 // The members of a channel. Only the screens that show them load them.
 
-import { useEffect } from "react";
-import { type Event, Kind, parseObject, tagsNamed, tagValue } from "../relay/events";
+import { type Event, Kind, parseObject, tagsNamed } from "../relay/events";
 import { api } from "../relay/http";
 import type { User } from "../relay/schema";
 import { me } from "../relay/session";
-import { subscribe } from "../relay/socket";
-import { adjustMemberCount, type Channel, loadMemberships, membershipAge, membershipIn } from "./channels";
+import { adjustMemberCount, loadMemberships, membershipIn } from "./channels";
 import { refreshLists, type Source, useList } from "./lists";
 import { loadProfiles, onNewcomer, profileOf } from "./people";
 import { isNotice } from "./timeline";
@@ -45,38 +43,41 @@ async function isGuest(pubkey: string) {
   return profileOf(pubkey).shown?.standing === "guest";
 }
 
-function receive(id: string, event: Event) {
+/**
+ * Applies a live event of the open channel to its member count and the user's role. mayBeCounted is true if the
+ * count in a page may include the event.
+ */
+export function receiveMembership(id: string, event: Event, mayBeCounted: boolean) {
   const membership = membershipIn(id);
   const reload = () => loadMemberships([id]).catch(console.warn);
   if (event.kind === Kind.SystemMessage) {
     const { type = "", target } = parseObject<Record<string, string>>(event.content);
     const change = countChanges[type];
     if (change === undefined) return;
-    if (target === me() || (membership?.memberCount ?? 0) <= maxReloaded) void reload();
+    if (mayBeCounted || target === me() || (membership?.memberCount ?? 0) <= maxReloaded) void reload();
     else {
       adjustMemberCount(id, change);
       // The row of a notice looks its target up anyway.
       if (target && isNotice(event)) void isGuest(target).then((guest) => (guest ? reload() : undefined));
     }
     refreshLists();
-  } else if (tagValue(event, "h")) {
+  } else if (event.kind === Kind.PutUser) {
     void reload();
-  } else if (tagsNamed(event, "p").find(([, key]) => key === me())?.[2] !== membership?.role) {
-    void reload(); // the operator has appointed the user
+  } else if (event.kind === Kind.ChannelAdmins) {
+    const role = tagsNamed(event, "p").find(([, key]) => key === me())?.[2];
+    if (mayBeCounted || role !== membership?.role) void reload(); // the operator has appointed the user
   }
 }
-
-/** A membership that is this recent is not loaded again, which saves a request when the app starts. */
-const freshMs = 1000;
 
 /** Spreads the requests of a channel's members, so that they are at most about 20 a second at any size. */
 const delayPerMemberMs = 100;
 
 /**
  * Reloads a membership after someone has joined the community or has a new role there. A channel announces
- * neither those who join it by default, nor a member who becomes a guest or ceases to be one.
+ * neither those who join it by default, nor a member who becomes a guest or ceases to be one. It returns a
+ * function to stop.
  */
-function followNewcomers(id: string, isOpen: boolean) {
+export function followNewcomers(id: string, isOpen: boolean) {
   let timer: number | undefined;
   const reload = () => {
     timer = undefined;
@@ -93,25 +94,4 @@ function followNewcomers(id: string, isOpen: boolean) {
     stop();
     clearTimeout(timer);
   };
-}
-
-/** Keeps a channel's member count and the user's role in it up to date while it is on screen. */
-export function useLiveMembership({ id, type, joined }: Channel) {
-  useEffect(() => followNewcomers(id, type === "open"), [id, type]);
-  useEffect(() => {
-    if (type === "direct") return;
-    let isCurrent = joined && membershipAge(id) < freshMs;
-    const close = subscribe({
-      filters: [
-        { kinds: [Kind.SystemMessage], "#h": [id], limit: 0 },
-        { kinds: [Kind.PutUser, Kind.ChannelAdmins], "#h": [id], "#p": [me()], limit: 0 },
-      ],
-      onEvent: (event) => receive(id, event),
-      onStart: () => {
-        if (!isCurrent) loadMemberships([id]).catch(console.warn);
-        isCurrent = false;
-      },
-    });
-    return () => void close();
-  }, [id, type, joined]);
 }

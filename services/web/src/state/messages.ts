@@ -41,8 +41,12 @@ const liveKinds = [
   Kind.WorkflowFailed,
   Kind.WorkflowCanceled,
   Kind.HuddleJoined,
+  Kind.HuddleLeft,
   Kind.HuddleEnded,
 ];
+
+/** The kinds that can give the user another role in a channel. */
+const roleKinds: number[] = [Kind.PutUser, Kind.ChannelAdmins];
 
 interface Feed {
   timeline: Timeline;
@@ -159,6 +163,11 @@ export function receiveTyping(event: Event) {
 }
 
 function receive(event: Event) {
+  if (!roleKinds.includes(event.kind)) applyToHistories(event);
+  for (const listener of eventListeners) listener(event);
+}
+
+function applyToHistories(event: Event) {
   const channel = tagValue(event, "h");
   setTyping(channel, ({ pubkey }) => pubkey !== event.pubkey);
   if (rowKinds.includes(event.kind)) rememberRoot(event.id, knownRoot(event));
@@ -171,7 +180,6 @@ function receive(event: Event) {
     history.receive(event);
     if (cached.has(history)) history.trim(history.rows.at(-1)?.id ?? "");
   }
-  for (const listener of eventListeners) listener(event);
 }
 
 function follow(channels: string[], ...stored: Filter[]) {
@@ -180,7 +188,11 @@ function follow(channels: string[], ...stored: Filter[]) {
     for (const history of histories) if (channels.includes(history.scope.channel)) history.interrupt();
   };
   subscribe({
-    filters: [{ "#h": channels, kinds: liveKinds, limit: 0 }, ...stored],
+    filters: [
+      { "#h": channels, kinds: liveKinds, limit: 0 },
+      { "#h": channels, kinds: roleKinds, "#p": [me()], limit: 0 },
+      ...stored,
+    ],
     onEvent: receive,
     onGap: interrupt,
     onStart: () => {

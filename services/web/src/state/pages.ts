@@ -8,6 +8,7 @@ import { type Event, Kind, tagValue } from "../relay/events";
 import { api, isTransient, query } from "../relay/http";
 import { backoffMs } from "../relay/retry";
 import { me } from "../relay/session";
+import { fetchHistory } from "./activity";
 import { type Anchor, History, type Page, pageSize } from "./history";
 import { attach, cachedHistory, feedOf, updateTimeline, useFeed } from "./messages";
 import { useOutbox } from "./outbox";
@@ -60,10 +61,9 @@ export async function fetchRoot(channel: string, reply: string): Promise<string 
 
 async function fetchPage({ channel, thread }: Scope, anchor: Anchor): Promise<Page> {
   const kinds = thread ? rowKinds : topLevelKinds;
+  const request = { channel, thread, kinds, limit: pageSize, ...anchor };
   const before = feedOf(channel).timeline;
-  const { messages, placeholders, threads, related, has_older, has_newer } = await api("POST /api/history", {
-    body: { channel, thread, kinds, limit: pageSize, ...anchor },
-  });
+  const { messages, placeholders, threads, related, has_older, has_newer } = await fetchHistory(request);
   for (const { pubkey } of messages) lookUp(pubkey); // in one request, instead of one for each screenful
   const edits = messages.filter(({ kind }) => kind === Kind.MessageEdit);
   const events = [...related, ...(await fetchOutcomes(messages)), ...edits];

@@ -7,7 +7,7 @@ import { batch, chunks } from "../relay/batch";
 import { isHex32, Kind, now, parseObject, tagValue } from "../relay/events";
 import { api, query } from "../relay/http";
 import { keepTrying } from "../relay/retry";
-import type { User } from "../relay/schema";
+import type { ChannelStatus, User } from "../relay/schema";
 import { me, useSession } from "../relay/session";
 import { onOnline, publish, queryStored, subscribeForever } from "../relay/socket";
 import { systemClock } from "../relay/timers";
@@ -70,11 +70,26 @@ export const markedName = ({ name, shown }: Profile) =>
 
 const standingRefreshMs = 60_000;
 
-/** Keeps the standing of a few people current on screen. A guest gets no event when it changes. */
-export function useCurrentStanding(pubkeys: string[]) {
-  // The others are about to be looked up anyway.
-  const reload = () => state.reloadNames(pubkeys.map(currentKey).filter(isNamed));
-  useSWR(pubkeys.length > 0 && ["standing", ...pubkeys], reload, { refreshInterval: standingRefreshMs });
+// The others are about to be looked up anyway.
+const reloadStandings = (pubkeys: string[]) => state.reloadNames(pubkeys.map(currentKey).filter(isNamed));
+
+/**
+ * Keeps the standing of a few people current on screen. A guest gets no event when it changes. With inPage, the
+ * first check is left to confirmStandings.
+ */
+export function useCurrentStanding(pubkeys: string[], { inPage = false } = {}) {
+  useSWR(pubkeys.length > 0 && ["standing", ...pubkeys], () => reloadStandings(pubkeys), {
+    refreshInterval: standingRefreshMs,
+    revalidateOnMount: !inPage,
+  });
+}
+
+/** Reloads the people in a conversation whose standing differs from that in its page. */
+export function confirmStandings(peers: string[], { guests, deactivated }: Partial<ChannelStatus>) {
+  const inPage = (key: string) =>
+    (guests?.includes(key) && "guest") || (deactivated?.includes(key) && "deactivated");
+  const changed = peers.filter((key) => (inPage(key) || "") !== (profileOf(key).shown?.standing ?? ""));
+  reloadStandings(changed).catch(console.warn);
 }
 
 /** Returns the name that a key itself has given, even if the key was replaced. */
