@@ -17,9 +17,10 @@ import { shortcutOf } from "../ui/keys";
 import { endsInCode, endsInCodeBlock, type Syntax } from "../ui/markup";
 import { EmojiButton } from "./EmojiButton";
 import { emojiNamed, useEmoji } from "./emoji";
-import { formatCode, insertText, toggleMarker, togglePrefix } from "./formatting";
+import { formatCode, insertText, pasteText, toggleMarker, togglePrefix } from "./formatting";
+import { breakItem, dropRepeatedMarker, type Replacement } from "./listItems";
 import { Outsider } from "./Outsider";
-import { partsOf, withLinks } from "./paste";
+import { parseHtml, pastedMarkdown } from "./paste";
 import { emojiReferences, RichText } from "./RichText";
 import type { Draft, UpdateDraft } from "./useDraft";
 import type { Mentions } from "./useMentions";
@@ -54,6 +55,12 @@ function insertEmoji(input: HTMLTextAreaElement, emoji: string) {
   insertText(input, emoji.startsWith(":") ? `${gap}${emoji} ` : emoji);
 }
 
+/** Reports whether there was a replacement. */
+function replace(input: HTMLTextAreaElement, replacement?: Replacement): boolean {
+  if (replacement) insertText(input, replacement.text, input.selectionStart - replacement.length);
+  return Boolean(replacement);
+}
+
 /** A phone's keyboard would close if a button took the focus. */
 const keepFocus = (event: MouseEvent) => event.preventDefault();
 
@@ -71,8 +78,9 @@ interface TextEditorProps
   /** Makes Enter start a new line. Ctrl+Enter always submits. */
   multiline?: boolean;
   onSubmit(): void;
-  /** Content above the text, at the start of the toolbar, and at its end. */
+  /** Content above the text, below it, at the start of the toolbar, and at its end. */
   header?: ReactNode;
+  warnings?: ReactNode;
   tools?: ReactNode;
   actions: ReactNode;
 }
@@ -92,6 +100,7 @@ export function TextEditor(props: TextEditorProps) {
     onKeyDown,
     onPaste,
     header,
+    warnings,
     tools,
     actions,
     ...textarea
@@ -126,13 +135,19 @@ export function TextEditor(props: TextEditorProps) {
   const handlePaste = (event: ClipboardEvent<HTMLTextAreaElement>) => {
     onPaste?.(event);
     const { clipboardData, currentTarget } = event;
+    const { value, selectionStart, selectionEnd } = currentTarget;
     const plain = clipboardData.getData("text/plain");
-    const isCode = endsInCode(currentTarget.value.slice(0, currentTarget.selectionStart));
-    if (event.defaultPrevented || isCode || plain.length > maxTextLength) return;
-    const text = withLinks(plain, partsOf(clipboardData.getData("text/html")));
-    if (text === plain) return;
+    if (event.defaultPrevented || plain.length > maxTextLength) return;
+    const text = pastedMarkdown({
+      plain,
+      html: parseHtml(clipboardData.getData("text/html")),
+      head: value.slice(0, selectionStart),
+      tail: value.slice(selectionEnd),
+      syntax: syntax ?? "markdown",
+    });
+    if (!text) return;
     event.preventDefault();
-    insertText(currentTarget, text);
+    pasteText(currentTarget, text);
   };
 
   /** Replaces an emoji code when its closing colon is typed. */
@@ -147,14 +162,16 @@ export function TextEditor(props: TextEditorProps) {
   const handleKey = (event: KeyboardEvent<HTMLTextAreaElement>): boolean => {
     const { key, shiftKey, altKey, currentTarget } = event;
     const head = currentTarget.value.slice(0, currentTarget.selectionStart);
+    const tail = currentTarget.value.slice(currentTarget.selectionEnd);
     const command = (event.ctrlKey || event.metaKey) && !altKey && !shiftKey;
     const format = formats.find(({ shortcut }) => shortcut === shortcutOf(event));
     const enterSubmits = () => !shiftKey && !multiline && hasKeyboard() && !endsInCodeBlock(head);
     if (!command && suggestions.handleKey(event)) return true;
     if (key === ":") return closeEmojiCode(currentTarget, head);
+    if (key === " ") return replace(currentTarget, dropRepeatedMarker(head));
     if (format) format.apply(currentTarget);
     else if (key === "Enter" && (command || enterSubmits())) onSubmit();
-    else return false;
+    else return key === "Enter" && replace(currentTarget, breakItem(head, tail));
     return true;
   };
 
@@ -201,6 +218,7 @@ export function TextEditor(props: TextEditorProps) {
               {warning}
             </Text>
           ))}
+        {warnings}
         {mentions?.outsiders.map((pubkey) => (
           <Outsider
             key={pubkey}

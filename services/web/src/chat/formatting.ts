@@ -1,9 +1,26 @@
 import { codeBlock } from "../ui/markup";
 
-/** Chromium inserts undoable text line by line, which takes seconds for hundreds of lines. */
-const maxUndoableLines = 50;
+/** Chromium inserts plain text line by line, which takes seconds for hundreds of lines. */
+const maxTypedLines = 50;
 
-/** Replaces a range, by default the selection. The user can undo that, unless the text is long. */
+// execCommand is deprecated, but nothing else keeps the undo history.
+
+/** Replaces the selection with text of any length, in one step that the user can undo. */
+export function pasteText(input: HTMLTextAreaElement, text: string) {
+  const { value, selectionStart, selectionEnd } = input;
+  const expected = value.slice(0, selectionStart) + text + value.slice(selectionEnd);
+  // Without the br element, Chromium leaves the caret before a last line break.
+  const html = text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replace(/\n$/, "\n<br>");
+  // Firefox accepts no HTML in a text field, but inserts plain text quickly.
+  if (!document.execCommand("insertHTML", false, html) || input.value === value)
+    document.execCommand("insertText", false, text);
+  if (input.value === expected) return;
+  input.setRangeText(expected, 0, input.value.length);
+  input.setSelectionRange(selectionStart + text.length, selectionStart + text.length);
+  input.dispatchEvent(new Event("input", { bubbles: true }));
+}
+
+/** Replaces a range, by default the selection. The user can undo that. */
 export function insertText(
   input: HTMLTextAreaElement,
   text: string,
@@ -11,13 +28,9 @@ export function insertText(
   end = input.selectionEnd,
 ) {
   input.focus();
-  if (text.split("\n").length > maxUndoableLines) {
-    input.setRangeText(text, start, end, "end");
-    input.dispatchEvent(new Event("input", { bubbles: true }));
-    return;
-  }
   input.setSelectionRange(start, end);
-  document.execCommand("insertText", false, text); // deprecated, but nothing else keeps the undo history
+  if (text.split("\n").length > maxTypedLines) pasteText(input, text);
+  else document.execCommand("insertText", false, text);
 }
 
 /** Adds a marker to both ends of the selection, or removes it. */
