@@ -113,6 +113,8 @@ export async function say(scope: Scope, text: string) {
 }
 
 const inMenu = [
+  "Quote",
+  "Forward",
   "Save for later",
   "Remind me",
   "Copy link",

@@ -237,9 +237,9 @@ function randomActions(owner: Client, people: Client[], root: string) {
   const removed: string[] = [];
   const pick = <T>(items: T[], n: number) => items[n % items.length] as T;
   const start = now();
-  const write = async (n: number, tags: Parameters<Client["publish"]>[1]) => {
+  const write = async (n: number, tags: Parameters<Client["publish"]>[1], rest = "") => {
     const author = pick(people, n >> 8);
-    messages.push({ author, id: await author.publish(Kind.Chat, tags, `text ${n}`) });
+    messages.push({ author, id: await author.publish(Kind.Chat, tags, `text ${n}${rest}`) });
   };
   const annotate = async (author: Client, kind: number, tags: Record<string, string>, text: string) =>
     annotations.push({
@@ -250,6 +250,8 @@ function randomActions(owner: Client, people: Client[], root: string) {
     post: (n: number) => write(n, { h }),
     answer: (n: number) => write(n, replyTo(root)),
     reply: (n: number) => write(n, { ...replyTo(pick(messages, n).id), broadcast: String((n >> 4) % 3) }),
+    quote: (n: number) => write(n, { h, q: pick(messages, n).id }),
+    link: (n: number) => write(n, replyTo(root), ` ${owner.origin}/#/m/${pick(messages, n).id}`),
     react: (n: number) =>
       annotate(pick(people, n >> 8), Kind.Reaction, { e: pick(messages, n).id }, pick(["👍", "🎉"], n >> 4)),
     edit(n: number) {
@@ -287,9 +289,11 @@ const contentOf = (page: Page) =>
         [
           row.closest("section")?.ariaLabel,
           row.querySelector("article")?.ariaLabel,
-          ...[...row.querySelectorAll(".markdown, .sentence, .edited, .reaction, .thread-link")].map(
-            (part) => part.textContent,
-          ),
+          ...[
+            ...row.querySelectorAll(
+              ".markdown, .sentence, .edited, .reaction, .thread-link, .quote-text, .quote[data-state]",
+            ),
+          ].map((part) => part.textContent),
         ].join(" | "),
       ),
     );
@@ -299,11 +303,11 @@ for (let seed = 1; seed <= Number(process.env.SEEDS ?? 1); seed++) {
     const people = await Promise.all(["Sam", "Kim", "Lee"].map((name) => owner.addMember(name)));
     await owner.publish(Kind.Chat, { h }, "welcome");
     const root = await (people[0] as Client).publish(Kind.Chat, { h }, "question");
-    await owner.publish(Kind.Chat, replyTo(root), "following");
+    await owner.publish(Kind.Chat, { ...replyTo(root), q: root }, "following");
     const open = async () => {
       const page = await openAs(await newPage({ viewport: { width: 1200, height: 2400 } }), owner);
       await page.goto(`${owner.origin}/#/channels/${h}/${root}`);
-      for (const text of ["welcome", "following"]) await expect(message(page, text)).toBeVisible();
+      for (const text of ["welcome", "following"]) await expect(message(page, text).first()).toBeVisible();
       return page;
     };
     const actions = randomActions(owner, people, root);
@@ -315,6 +319,8 @@ for (let seed = 1; seed <= Number(process.env.SEEDS ?? 1); seed++) {
       "answer",
       "reply",
       "reply",
+      "quote",
+      "link",
       "react",
       "react",
       "edit",

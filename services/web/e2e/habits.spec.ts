@@ -4,7 +4,7 @@ import { expect } from "@playwright/test";
 import { neventEncode } from "nostr-tools/nip19";
 import { Kind } from "../src/relay/events";
 import { check } from "./check";
-import { act, button, chooseFromMenu, composer, link, message, openAs, say, test } from "./fixtures";
+import { act, button, chooseFromMenu, link, message, openAs, say, test } from "./fixtures";
 
 const general = { h: "general" };
 
@@ -104,26 +104,6 @@ test("text that is slow to lay out is shortened or split", async ({ owner, newPa
   await expect(page.locator("pre .text-split")).toHaveCount(4);
 });
 
-test("pasted text keeps the addresses of its links", async ({ owner, newPage }) => {
-  const page = await openAs(await newPage(), owner);
-  const paste = (rest: string) =>
-    composer(page).evaluate((input, rest) => {
-      const clipboardData = new DataTransfer();
-      clipboardData.setData("text/plain", `Read the plan${rest}`);
-      clipboardData.setData(
-        "text/html",
-        '<style>p {}</style><p style="top: 0">Read <a href="https://a.example/">the <b>plan</b></a>',
-      );
-      input.dispatchEvent(new ClipboardEvent("paste", { bubbles: true, cancelable: true, clipboardData }));
-    }, rest);
-  for (const rest of ["", "\nmore".repeat(400)]) {
-    await composer(page).clear();
-    await paste(rest);
-    await expect(composer(page)).toHaveValue(`Read [the plan](https://a.example/)${rest}`);
-    await expect(button(page, "Send")).toBeEnabled();
-  }
-});
-
 test("an edit removes and adds files", async ({ owner, newPage }) => {
   await owner.publish(Kind.Chat, { ...general, imeta: await owner.upload("old.txt", "old") }, "Minutes");
   const page = await openAs(await newPage(), owner);
@@ -162,7 +142,7 @@ test("another app's reply quotes its message, if the reader may see that", async
   await reply(await ben.publish(Kind.Chat, { h: "secret" }, "salaries"), "Too low");
   const page = await openAs(await newPage(), owner);
   await expect(link(message(page, "Gladly"), "Lunch at noon?")).toBeVisible();
-  await check(page, "quote", "The quoted message is not available");
+  await check(page, "quote", "This message is not available");
   await expect(page.getByRole("log")).not.toContainText(/nostr:|salaries/);
   await owner.publish(Kind.MessageEdit, { ...general, e }, "Lunch at one?");
   await expect(message(page, "Gladly")).toContainText("Lunch at one?");

@@ -8,7 +8,7 @@ import { Audience } from "../chat/Audience";
 import { useChannelLabel } from "../chat/ChannelLabel";
 import { RichText } from "../chat/RichText";
 import { maxTextLength, TextEditor } from "../chat/TextEditor";
-import { emptyDraft, useDraft } from "../chat/useDraft";
+import { canvasDraftId, emptyDraft, useDraft } from "../chat/useDraft";
 import { codeOf } from "../relay/errors";
 import { authorOf, type Event, Kind, now, oldestFirst } from "../relay/events";
 import { nonceTag, query } from "../relay/http";
@@ -69,7 +69,7 @@ function Document({ channel }: { channel: Channel }) {
   const input = useRef<HTMLTextAreaElement>(null);
   const { canvas, setCanvas, reload } = useCanvas(channel.id);
   const label = useChannelLabel(channel.id);
-  const [draft, update] = useDraft(`canvas:${channel.id}`);
+  const [draft, update] = useDraft(canvasDraftId(channel.id));
   const [busy, setBusy] = useState(false);
   const [picked, setPicked] = useState<Event>();
   const version = canvas?.id ?? "none";

@@ -1,22 +1,27 @@
-import { ActionIcon, Button, Checkbox, Group, Text, TextInput } from "@mantine/core";
+import { ActionIcon, Button, Checkbox, CloseButton, Group, Text, TextInput } from "@mantine/core";
 import { SendHorizontal } from "lucide-react";
 import { type KeyboardEvent, useRef, useState } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { Kind } from "../relay/events";
 import { withAttachmentLinks } from "../relay/media";
 import { isOnline, publish } from "../relay/socket";
+import { useSources } from "../state/cards";
 import { type Channel, channelPath, ensureJoined } from "../state/channels";
 import { typingTimeoutMs, useFeed } from "../state/messages";
 import { sendMessage } from "../state/outbox";
 import { markedName, useProfiles } from "../state/people";
+import { linkedIds, quoteTags } from "../state/quotes";
 import { threadRoot } from "../state/threads";
 import { showError } from "../ui/actions";
+import { Card, CardWarning } from "./Card";
 import { useChannelLabel } from "./ChannelLabel";
 import { commandIn } from "./completion";
 import { maxTitleLength, withTitle } from "./ForumPost";
+import { withoutEmptyItem } from "./listItems";
 import { editLastMessage } from "./MessageEditor";
 import { chatSyntaxTag } from "./RichText";
 import { hasKeyboard, maxTextLength, TextEditor } from "./TextEditor";
+import { useWantedFocus } from "./typing";
 import { emptyDraft, useDraft } from "./useDraft";
 import { useMentions } from "./useMentions";
 import { useUploads } from "./useUploads";
@@ -36,7 +41,8 @@ export function Composer({ channel, thread }: ComposerProps) {
   const input = useRef<HTMLTextAreaElement>(null);
   const typingSentAt = useRef(0);
   const draftId = thread ?? channel.id;
-  const [draft, update] = useDraft(draftId);
+  const [draft, update] = useDraft(draftId, thread && channel.id);
+  useWantedFocus(draftId, input);
   const mentions = useMentions(channel, draft, "chat");
   const uploads = useUploads({ input, draftId, draft, update });
   const [questioned, setQuestioned] = useState<string>(); // the text that looked like a command
@@ -46,15 +52,25 @@ export function Composer({ channel, thread }: ComposerProps) {
   const label = isPost ? `Start a discussion in ${channelLabel}` : `Message ${channelLabel}`;
   const [broadcast, setBroadcast] = useState(false);
   const threadTags = thread ? [["e", thread, "", "reply"]] : [];
-  const text = withTitle(draft.title, draft.text);
+  const text = withTitle(draft.title, withoutEmptyItem(draft.text));
   const content = withAttachmentLinks(text, draft.files);
-  const canSend = content !== "" || uploads.busy;
+  const canSend = content !== "" || Boolean(draft.quote) || uploads.busy;
+  const cards = [...new Set([draft.quote ?? [], linkedIds(text)].flat())];
+  // A link can be sent before its warning appears, so that warning stays until the next message is begun.
+  const [unwarned, setUnwarned] = useState<string[]>([]);
+  const sources = useSources(cards);
+  if (canSend && unwarned.length > 0) setUnwarned([]);
 
   const send = () => {
     if (!canSend) return;
     if (isPost && !draft.title.trim()) return showError("Give your post a title.");
     if (content.length > maxTextLength) return showError("This message is too long. Attach it as a file.");
-    const tags = [...threadTags, ...(broadcast ? [["broadcast", "1"]] : []), chatSyntaxTag];
+    const tags = [
+      ...threadTags,
+      ...quoteTags(draft.quote),
+      ...(broadcast ? [["broadcast", "1"]] : []),
+      chatSyntaxTag,
+    ];
     ensureJoined(channel).catch(console.warn); // most open channels also accept non-members' messages
     try {
       sendMessage({ channel: channel.id, kind, text, tags, files: draft.files, draftId }, mentions.finish());
@@ -62,6 +78,7 @@ export function Composer({ channel, thread }: ComposerProps) {
       return showError(error); // the draft stays
     }
     update(() => emptyDraft);
+    setUnwarned(cards.filter((_, index) => !sources[index]));
     setBroadcast(false);
     setQuestioned(undefined);
     typingSentAt.current = 0;
@@ -73,6 +90,11 @@ export function Composer({ channel, thread }: ComposerProps) {
     input.current?.focus();
   };
 
+  const removeQuote = () => {
+    update(() => ({ quote: undefined }));
+    input.current?.focus();
+  };
+
   const announceTyping = () => {
     if (!isOnline() || Math.abs(Date.now() - typingSentAt.current) < typingTimeoutMs / 2) return;
     typingSentAt.current = Date.now();
@@ -81,7 +103,7 @@ export function Composer({ channel, thread }: ComposerProps) {
 
   const handleKey = (event: KeyboardEvent) => {
     if (event.key === "Escape" && thread) navigate(channelPath(channel.id));
-    if (event.key !== "ArrowUp" || event.altKey || draft.text) return;
+    if (event.key !== "ArrowUp" || event.altKey || draft.text || draft.quote) return;
     event.preventDefault();
     editLastMessage(event.currentTarget.closest("section"));
   };
@@ -130,8 +152,14 @@ export function Composer({ channel, thread }: ComposerProps) {
         header={
           <>
             {title}
+            {draft.quote && (
+              <div className="composer-quote">
+                <Card id={draft.quote} to={false} />
+                <CloseButton mt={4} aria-label="Remove the quoted message" onClick={removeQuote} />
+              </div>
+            )}
             {uploads.list}
-            {thread && kind === Kind.Chat && content && (
+            {thread && kind === Kind.Chat && canSend && (
               <Checkbox
                 size="xs"
                 p={4}
@@ -152,6 +180,9 @@ export function Composer({ channel, thread }: ComposerProps) {
             )}
           </>
         }
+        warnings={(canSend ? cards : unwarned).map((id) => (
+          <CardWarning key={id} id={id} channel={channel} />
+        ))}
         tools={uploads.button}
         actions={
           <ActionIcon

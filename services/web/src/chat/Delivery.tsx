@@ -1,6 +1,7 @@
 import { Button, Group, Text } from "@mantine/core";
 import { Link, useLocation } from "wouter";
 import { type Unsent, useDelivery, useUnsentCounts } from "../state/outbox";
+import { quotedId } from "../state/quotes";
 import { showWarning } from "../ui/actions";
 import { describeError, plural } from "../ui/format";
 import { copy } from "./MessageActions";
@@ -43,7 +44,10 @@ export function Delivery({ entry, brief }: { entry: Unsent; brief?: boolean }) {
         </Text>
         <Group gap={6}>
           {failed && (!entry.missing || transfers.length > 0) && action("Retry", delivery.retry)}
-          {failed && entry.missing && content && action("Send without the upload", delivery.skipFiles)}
+          {failed &&
+            entry.missing &&
+            (content || quotedId(entry.event)) &&
+            action("Send without the upload", delivery.skipFiles)}
           {!failed && stalled && action("Send without them", delivery.skipLookup)}
           {content && action("Copy text", () => copy("Text", content))}
           {action("Discard", discard)}

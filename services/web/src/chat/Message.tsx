@@ -16,17 +16,16 @@ import { namesMyGroup, useGroups } from "../state/groups";
 import { useAnnotations, useThreadSummary } from "../state/messages";
 import { useUnsent } from "../state/outbox";
 import { usePeople, useProfile } from "../state/people";
-import { quotedId, withoutQuoteLink } from "../state/quotes";
+import { cardsOf, withoutCardLinks } from "../state/quotes";
 import { useTurns } from "../state/turns";
-import { Boundary } from "../ui/Boundary";
 import { StatusMark } from "../ui/emoji";
 import { formatDateTime, formatRecent, formatTime, plural } from "../ui/format";
-import { lazy } from "../ui/lazy";
 import { AssistantBadge, Avatar, Name, OriginBadges, PersonBadge } from "../ui/people";
 import { candidatesIn } from "../ui/references";
 import { Status } from "../ui/states";
 import { ApprovalCard } from "./Approval";
 import { AttachmentView } from "./Attachment";
+import { Card, ThreadCard } from "./Card";
 import { Delivery } from "./Delivery";
 import { Diff } from "./Diff";
 import { splitTitle, Votes } from "./ForumPost";
@@ -38,8 +37,6 @@ import { isHeaderless, isPushNotice, speakerOf } from "./rows";
 import { useSentence } from "./speech";
 import { useLongPress } from "./useLongPress";
 import { groups } from "./useMentions";
-
-const Quote = lazy(() => import("./Quote"));
 
 interface MessageProps {
   event: Event;
@@ -105,7 +102,7 @@ export const Message = memo(function Message({ event, channel, inThread, follows
   const content = isApproval ? (
     <ApprovalCard request={event} />
   ) : (
-    <MessageBody event={event} edit={edit} linked={isCard} />
+    <MessageBody event={event} edit={edit} linked={isCard} inThread={inThread} />
   );
   return (
     <article
@@ -200,15 +197,17 @@ interface BodyProps {
   edit?: Event;
   /** Makes the title of a forum post a link to its thread. */
   linked?: boolean;
+  /** Omits the card of the thread from a reply that was also sent to the channel. */
+  inThread?: boolean;
 }
 
-/** The current text and the attachments of a message. */
-export function MessageBody({ event, edit, linked }: BodyProps) {
+/** The current text, the cards and the attachments of a message. */
+export function MessageBody({ event, edit, linked, inThread }: BodyProps) {
   const references = useTagged(event, edit);
   if (isPushNotice(event)) return <PushNotice event={event} />;
   const { files, text: source } = currentVersion(event, edit);
-  const quoted = quotedId(event);
-  const content = withoutQuoteLink(source, event);
+  const { thread, quote, links } = cardsOf(event, edit, inThread);
+  const content = withoutCardLinks(source, event);
   const { title, text } = event.kind === Kind.ForumPost ? splitTitle(content) : { title: "", text: content };
   return (
     <>
@@ -217,11 +216,8 @@ export function MessageBody({ event, edit, linked }: BodyProps) {
           {linked ? <Link to={channelPath(tagValue(event, "h"), event.id)}>{title}</Link> : title}
         </h2>
       )}
-      {quoted && (
-        <Boundary fallback={null}>
-          <Quote id={quoted} from={tagValue(event, "h")} />
-        </Boundary>
-      )}
+      {thread && <ThreadCard reply={event} thread={thread} />}
+      {quote && <Card id={quote} />}
       {event.kind === Kind.MessageDiff ? (
         <Diff event={event} patch={text} />
       ) : (
@@ -232,6 +228,9 @@ export function MessageBody({ event, edit, linked }: BodyProps) {
           {" (edited)"}
         </span>
       )}
+      {links.map((id) => (
+        <Card key={id} id={id} />
+      ))}
       {files.length > 0 && (
         <Group gap="xs" mt={6} align="start">
           {files.map((file) => (

@@ -7,12 +7,14 @@ import {
   Copy,
   Ellipsis,
   Flag,
+  Forward,
   Link2,
   type LucideIcon,
   MessageSquareDot,
   MessageSquareReply,
   Pencil,
   SmilePlus,
+  TextQuote,
   Trash2,
 } from "lucide-react";
 import { useState } from "react";
@@ -36,9 +38,12 @@ import { humanize } from "../ui/format";
 import { Name } from "../ui/people";
 import { EmojiButton } from "./EmojiButton";
 import { EmojiPicker } from "./EmojiPicker";
+import { openForward } from "./Forward";
 import { editKey, isEditable, startEditing } from "./MessageEditor";
 import { usePinAction } from "./Pins";
 import { QuickReactions, toggleReaction } from "./Reactions";
+import { focusDraft } from "./typing";
+import { updateDraft } from "./useDraft";
 
 /** The report types of NIP-56. */
 const reportTypes = ["spam", "profanity", "impersonation", "malware", "nudity", "illegal", "other"];
@@ -140,7 +145,16 @@ function useActions({ message, channel, inThread }: ActionsProps) {
   const mine = message.pubkey === me();
   const manages = useManages(channel);
   const pin = usePinAction(channel, message.id);
-  const openThread = () => navigate(channelPath(channel.id, threadRoot(message) ?? message.id));
+  const root = threadRoot(message) ?? message.id;
+  const openThread = () => {
+    navigate(channelPath(channel.id, root));
+    focusDraft(root);
+  };
+  const quote = () => {
+    const draftId = inThread ? root : channel.id;
+    updateDraft(draftId, () => ({ quote: message.id }), channel.id);
+    focusDraft(draftId);
+  };
   const offered = (...actions: (Action | false | undefined)[]) => actions.filter((action) => !!action);
   return {
     frequent: offered(
@@ -152,6 +166,8 @@ function useActions({ message, channel, inThread }: ActionsProps) {
       },
     ),
     personal: offered(
+      !channel.archived && { label: "Quote", icon: TextQuote, run: quote },
+      { label: "Forward", icon: Forward, run: () => openForward(message.id) },
       { label: "Save for later", icon: Bookmark, run: () => saveForLater(draftOf(message)) },
       { label: "Remind me", icon: AlarmClock, run: () => openReminder(draftOf(message)) },
       { label: "Copy link", icon: Link2, run: () => copy("Link", relayUrl(`#${messagePath(message.id)}`)) },

@@ -7,10 +7,13 @@ import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import type { Channel } from "../state/channels";
 import { emojiIn, emojiTag, loadEmojiTags } from "../state/customEmoji";
+import { linkedIds, quotedId } from "../state/quotes";
 import { endTransfer, transfersOf } from "../state/uploads";
 import { showError } from "../ui/actions";
 import { findReferences } from "../ui/markup";
 import { postponeReloadWhile } from "../ui/reload";
+import { CardWarning } from "./Card";
+import { withoutEmptyItem } from "./listItems";
 import { syntaxOf, taggedPeople, useTagged } from "./RichText";
 import { maxTextLength, TextEditor } from "./TextEditor";
 import { type Draft, emptyDraft, type UpdateDraft } from "./useDraft";
@@ -66,7 +69,8 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
     useEdits.setState((edits) => ({ [id]: { ...edits[id], ...change({ ...initial, ...edits[id] }) } }));
   const mentions = useMentions(channel, draft, syntax);
   const uploads = useUploads({ input, draftId: id, draft, update });
-  const content = withAttachmentLinks(draft.text, draft.files);
+  const content = withAttachmentLinks(withoutEmptyItem(draft.text), draft.files);
+  const canSave = Boolean(content || quotedId(message));
   const removesFile = files.some((file) => !draft.files.some(({ x }) => x === file.x));
 
   useEffect(() => {
@@ -77,15 +81,18 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
     input.current.closest("article")?.scrollIntoView({ block: "nearest" });
   }, [id]);
 
-  const close = () => {
-    focusComposer(input.current);
+  const end = () => {
     transfersOf(id).forEach(endTransfer);
     useEdits.setState({ [id]: undefined });
+  };
+  const close = () => {
+    focusComposer(input.current);
+    end();
   };
 
   const save = async () => {
     if (uploads.busy) return showError("Save again when the files are uploaded.");
-    if (busy || !content) return;
+    if (busy || !canSave) return;
     if (content === withAttachmentLinks(text, files)) return close();
     if (content.length > maxTextLength) return showError("This message is too long.");
     const isNew = ([name, value]: string[]) =>
@@ -99,6 +106,7 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
     // An emoji keeps its image, even if it has since been removed.
     const kept = emojiIn(current).filter(({ code }) => content.includes(code));
     setBusy(true);
+    focusComposer(input.current); // what is typed while the relay answers is the next message
     try {
       const [mentioned, emoji] = await Promise.all([
         known.pending ? loadMentionTags(known.pending) : known.tags,
@@ -114,7 +122,7 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
         ...attachmentTags(message, draft.files),
       ];
       await publish(Kind.MessageEdit, tags, content, Math.max(now(), current.created_at + 1));
-      close();
+      end();
     } catch (error) {
       showError(error);
     }
@@ -144,13 +152,14 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
           )}
         </>
       }
+      warnings={linkedIds(draft.text).map((id) => <CardWarning key={id} id={id} channel={channel} />)}
       tools={uploads.button}
       actions={
         <>
           <Button size="compact-sm" variant="default" onClick={close}>
             Cancel
           </Button>
-          <Button size="compact-sm" disabled={!content} loading={busy} onClick={save}>
+          <Button size="compact-sm" disabled={!canSave} loading={busy} onClick={save}>
             Save
           </Button>
         </>

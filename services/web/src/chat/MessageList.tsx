@@ -7,6 +7,7 @@ import { Virtualizer, type VirtualizerHandle } from "virtua";
 import { Link, Redirect } from "wouter";
 import { type Event, Kind } from "../relay/events";
 import { me } from "../relay/session";
+import { usePageCards } from "../state/cards";
 import { type Channel, channelPath } from "../state/channels";
 import { messagePath } from "../state/links";
 import { fetchRoot, useHistory } from "../state/pages";
@@ -54,6 +55,7 @@ interface ListProps {
 export function MessageList(props: ListProps) {
   const { channel, thread, target, onReplies } = props;
   const view = useHistory(channel.id, thread, target);
+  usePageCards(view.history.scope, view.rows);
   useEffect(() => () => release({ channel: channel.id, thread }), [channel.id, thread]);
   const hasReplies = view.rows.some(({ id }) => id !== thread);
   useEffect(() => onReplies?.(hasReplies), [onReplies, hasReplies]);

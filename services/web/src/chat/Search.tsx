@@ -6,18 +6,20 @@ import useSWRInfinite from "swr/infinite";
 import { Link, useLocation } from "wouter";
 import { navigate } from "wouter/use-hash-location";
 import { Kind, messageKinds, tagValue } from "../relay/events";
-import { api } from "../relay/http";
+import { api, relayUrl } from "../relay/http";
 import { currentVersion, nameOf } from "../relay/media";
 import type { SearchHit, SearchPage, SearchRequest } from "../relay/schema";
 import { useChannels, visibleChannels } from "../state/channels";
-import { contextPath, searchPath } from "../state/links";
+import { contextPath, messagePath, searchPath } from "../state/links";
 import { useReader } from "../state/lists";
 import { everybody, profileOf, useProfiles } from "../state/people";
+import { cardsOf, idsOf, linkedIds } from "../state/quotes";
 import { announce } from "../ui/announce";
 import { formatDateTime, formatRecent, plural } from "../ui/format";
 import { Page } from "../ui/layout";
 import { Author } from "../ui/people";
 import { Async, Empty } from "../ui/states";
+import { Card } from "./Card";
 import { ChannelLabel } from "./ChannelLabel";
 import { isNameOf, readOperators } from "./operators";
 import { linesOf, type Snippet, textOf, withoutLinks } from "./snippet";
@@ -179,6 +181,7 @@ function Result({ event, edit, snippet }: SearchHit) {
   const { files } = currentVersion(event, edit);
   const links = [
     ...files.map(({ url }) => url),
+    ...linkedIds((edit ?? event).content).map((id) => relayUrl(`#${messagePath(id)}`)),
     ...((edit ?? event).content.match(/nostr:(?:nevent|note)1\w+/g) ?? []),
   ];
   const lines = linesOf(withoutLinks(snippet, links));
@@ -202,6 +205,9 @@ function Result({ event, edit, snippet }: SearchHit) {
         </Text>
       </Group>
       <div dir="auto">{highlight(body, stripMarkers)}</div>
+      {idsOf(cardsOf(event, edit, true)).map((id) => (
+        <Card key={id} id={id} to={false} />
+      ))}
       {files.map((file) => (
         <Group key={file.x} gap={6} mt={4} c="dimmed" wrap="nowrap">
           <Paperclip />

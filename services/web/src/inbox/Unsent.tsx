@@ -8,22 +8,26 @@ import { channelPath, useChannel } from "../state/channels";
 import { useOutbox } from "../state/outbox";
 import { threadRoot } from "../state/threads";
 import { formatRecent } from "../ui/format";
+import { Drafts } from "./Drafts";
 import { Section } from "./parts";
 
-/** Lists the user's unsent messages. It needs neither a connection nor access to their channels. */
+/** Lists the user's unsent messages and drafts. It needs neither a connection nor access to their channels. */
 export default function Unsent() {
   return (
-    <Section title="Unsent">
-      {useOutbox().entries.map((entry) => (
-        <article key={entry.key} className="card">
-          <Text size="xs" c="dimmed" mb={6}>
-            <Destination message={entry.event} /> · {formatRecent(entry.event.created_at)}
-          </Text>
-          <MessageBody event={entry.event} />
-          <Delivery entry={entry} />
-        </article>
-      ))}
-    </Section>
+    <>
+      <Section title="Unsent">
+        {useOutbox().entries.map((entry) => (
+          <article key={entry.key} className="card">
+            <Text size="xs" c="dimmed" mb={6}>
+              <Destination message={entry.event} /> · {formatRecent(entry.event.created_at)}
+            </Text>
+            <MessageBody event={entry.event} />
+            <Delivery entry={entry} />
+          </article>
+        ))}
+      </Section>
+      <Drafts />
+    </>
   );
 }
 

@@ -3,7 +3,8 @@
 import { mutate } from "swr";
 import { batch } from "../relay/batch";
 import { isOnline } from "../relay/socket";
-import { invalidateHistories, onCaughtUp } from "./messages";
+import { refreshCards, updateCards } from "./cards";
+import { invalidateHistories, onCaughtUp, onChannelEvent } from "./messages";
 import { lookUpAgain, usePeople } from "./people";
 import { loadPresence } from "./presence";
 
@@ -13,7 +14,7 @@ const returnIntervalMs = 60_000;
 const sameReturnMs = 500;
 
 /** The first elements of the SWR keys under which messages are kept outside a History. */
-const messageKeys = ["inbox", "posts", "prompt", "quote", "saved", "votes"];
+const messageKeys = ["inbox", "posts", "prompt", "saved", "votes"];
 
 /** Reports whether the tab may fetch what it already shows. */
 export const mayRefresh = () => document.visibilityState === "visible" && isOnline();
@@ -44,6 +45,7 @@ export function keepFresh() {
     hasResumed = false;
     hasReturned = false;
     invalidateHistories();
+    refreshCards();
     void mutate((key) => Array.isArray(key) && messageKeys.includes(key[0]));
   });
   const onReturn = () => {
@@ -52,6 +54,7 @@ export function keepFresh() {
     returnedAt = performance.now();
     refreshIfDue();
   };
+  onChannelEvent(updateCards);
   onCaughtUp((isFirst) => {
     hasResumed ||= !isFirst;
     refreshIfDue();

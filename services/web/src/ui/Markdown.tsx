@@ -2,10 +2,9 @@ import "./markdown.css";
 import DOMPurify from "dompurify";
 import { useEffectEvent, useLayoutEffect, useRef, useState } from "react";
 import { createPortal } from "react-dom";
-import { isHex32 } from "../relay/events";
-import { relayUrl } from "../relay/http";
 import { me } from "../relay/session";
 import { channelPath } from "../state/channels";
+import { linkedId } from "../state/quotes";
 import { showError } from "./actions";
 import { EmojiImage } from "./emoji";
 import { foldedPart, limitLayout } from "./fold";
@@ -89,12 +88,6 @@ export function decorateCodeBlocks(root: DocumentFragment) {
   void highlight(root.querySelectorAll("pre > code"));
 }
 
-/** Reports whether a link leads to a message of this community, which opens in place. */
-function isPermalink(href: string): boolean {
-  const prefix = relayUrl("#/m/");
-  return href.startsWith(prefix) && isHex32(href.slice(prefix.length));
-}
-
 /** The place of a custom emoji. React renders into it, because its image has to be loaded. */
 interface Slot {
   element: HTMLElement;
@@ -121,7 +114,8 @@ function render({ html, found }: Markup, onPerson: (pubkey: string) => void, slo
   for (const code of fragment.querySelectorAll("code")) Object.assign(code, { dir: "ltr", translate: false });
   for (const link of fragment.querySelectorAll("a")) {
     if (/^(?:https?:\/\/|www\.)/i.test(link.textContent)) link.dir = "ltr";
-    if (isPermalink(link.href)) {
+    // A message of this community opens in place.
+    if (linkedId(link.href)) {
       if (link.textContent === link.href) link.textContent = "linked message";
       continue;
     }

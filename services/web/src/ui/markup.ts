@@ -73,6 +73,13 @@ export const proseOf = (text: string) =>
     )
     .join("\n");
 
+/** Returns text without its code. It takes linear time. */
+export const withoutCode = (text: string) =>
+  splitAtFences(text)
+    .flatMap(({ lines, fence }) => (fence ? [] : lines))
+    .join("\n")
+    .replace(/`[^`\n]+`/g, " ");
+
 /** Reports whether text ends inside a fenced code block. */
 export const endsInCodeBlock = (text: string) => Boolean(splitAtFences(text).at(-1)?.fence);
 

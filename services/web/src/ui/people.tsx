@@ -94,10 +94,18 @@ export function OriginBadges({ message }: { message: Event }) {
 }
 
 /** An avatar and a name. The name defaults to the profile's name. */
-export function Person({ pubkey, name }: { pubkey: string; name?: string }) {
+export function Person({
+  pubkey,
+  name,
+  presence = true,
+}: {
+  pubkey: string;
+  name?: string;
+  presence?: boolean;
+}) {
   return (
     <Group className="person" gap="xs" wrap="nowrap" miw={0}>
-      <Avatar pubkey={pubkey} size={24} presence />
+      <Avatar pubkey={pubkey} size={24} presence={presence} />
       <Text fw={550} truncate>
         {name ? <bdi>{name}</bdi> : <Name pubkey={pubkey} bare />}
       </Text>
@@ -120,17 +128,17 @@ export function AssistantBadge({ message }: { message: Event }) {
 }
 
 /** Like Person, for a message outside its channel. It marks the message of a webhook or an assistant. */
-export function Author({ message }: { message: Event }) {
+export function Author({ message, presence }: { message: Event; presence?: boolean }) {
   const webhook = webhookName(message);
   if (assistantName(message)) {
     return (
       <Group gap="xs" wrap="nowrap" miw={0}>
-        <Person pubkey={authorOf(message)} />
+        <Person pubkey={authorOf(message)} presence={presence} />
         <AssistantBadge message={message} />
       </Group>
     );
   }
-  if (!webhook) return <Person pubkey={message.pubkey} />;
+  if (!webhook) return <Person pubkey={message.pubkey} presence={presence} />;
   return (
     <Group gap="xs" wrap="nowrap" miw={0}>
       <Avatar pubkey={message.pubkey} size={24} />

@@ -17,11 +17,13 @@ import {
 } from "lucide-react";
 import { Link, useLocation } from "wouter";
 import { useOpenReportCount } from "../admin/openReports";
+import { useDraftCount } from "../chat/useDraft";
 import { useAttentionCount } from "../state/attention";
 import { useChannels } from "../state/channels";
 import { useUnsentCounts } from "../state/outbox";
 import { isManager, useIsGuest, useMyRole } from "../state/people";
 import { useDueCount } from "../state/saved";
+import { plural } from "../ui/format";
 import { NavBadge, NavItem, useCloseDrawer } from "../ui/layout";
 import { modifierKey, openShortcuts, openSwitcher } from "./shortcuts";
 
@@ -45,6 +47,7 @@ export function Destinations() {
   const isAdmin = isManager(useMyRole());
   const attention = useAttentionCount();
   const unsent = useUnsentCounts().overdue;
+  const drafts = useDraftCount();
   const due = useDueCount();
   const closeDrawer = useCloseDrawer();
   const jump = () => {
@@ -64,6 +67,11 @@ export function Destinations() {
       </UnstyledButton>
       <NavItem to="/inbox" icon={<Inbox />} label="Inbox">
         {unsent > 0 && <Text span size="xs" c="var(--accent)">{`${unsent} unsent`}</Text>}
+        {drafts > 0 && unsent === 0 && (
+          <Text span size="xs">
+            {plural(drafts, "draft")}
+          </Text>
+        )}
         <NavBadge count={attention} label="new" />
       </NavItem>
       <MoreMenu isAdmin={isAdmin} />

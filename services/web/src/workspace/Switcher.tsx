@@ -15,11 +15,16 @@ import { Avatar, StandingBadge } from "../ui/people";
 
 const maxOptions = 8;
 
-interface Option {
+/** A channel, or a person without a conversation, whose id is their key. */
+export interface Recipient {
   id: string;
+  person?: string;
+}
+
+interface Option extends Recipient {
   name: string;
   icon: ReactNode;
-  person?: string;
+  archived?: boolean;
   note?: string;
   go(): unknown;
 }
@@ -32,6 +37,7 @@ function channelOption(channel: Channel): Option {
     name: peers.length > 1 ? peers.map(markedName).join(", ") : (peers[0]?.name ?? channel.name),
     icon: <ChannelIcon channel={channel} />,
     person: channel.peers.length === 1 ? channel.peers[0] : undefined,
+    archived: channel.archived,
     note: channel.archived ? "Archived" : membership,
     go: () => navigate(channelPath(channel.id)),
   };
@@ -63,13 +69,14 @@ function useOptions(query: string): Option[] {
   ];
 }
 
-/** Finds a channel, conversation or person by name. */
-export function Switcher() {
+/** Finds a channel, conversation or person by name, and goes there. With onChoose, it finds a recipient. */
+export function Switcher({ onChoose }: { onChoose?(recipient: Recipient): void }) {
   const listId = useId();
   const [query, setQuery] = useState("");
   // Options keep arriving, so the selection is kept by ID and not by position.
   const [selectedId, setSelectedId] = useState("");
-  const options = matchNames(useOptions(query), query).slice(0, maxOptions);
+  const places = useOptions(query).filter(({ archived }) => !(onChoose && archived));
+  const options = matchNames(places, query).slice(0, maxOptions);
   const selected = Math.max(
     0,
     options.findIndex(({ id }) => id === selectedId),
@@ -77,7 +84,8 @@ export function Switcher() {
   const choose = (option?: Option) => {
     if (!option) return;
     modals.closeAll();
-    option.go();
+    if (onChoose) onChoose(option);
+    else option.go();
   };
   const move = (offset: number) => setSelectedId(options.at((selected + offset) % options.length)?.id ?? "");
   const handleKey = (event: KeyboardEvent) => {

@@ -11,6 +11,7 @@ import { ChannelView } from "../chat/ChannelView";
 import { UnsentNotice } from "../chat/Delivery";
 import { Permalink } from "../chat/Permalink";
 import { Speech } from "../chat/speech";
+import { syncDrafts } from "../chat/useDraft";
 import { HuddleBar } from "../huddle";
 import { Alerts, queueAlert } from "../inbox/Alerts";
 import { syncNotifications } from "../notifications";
@@ -75,6 +76,7 @@ function start(relayKey: string) {
   syncUnread(queueAlert);
   syncSaved(announceReminder);
   syncOutbox();
+  syncDrafts();
   keepFresh();
   syncNotifications();
   watchForUpdates();

@@ -1,0 +1,33 @@
+import { Stack, Text } from "@mantine/core";
+import { modals } from "@mantine/modals";
+import { navigate } from "wouter/use-hash-location";
+import { channelPath, openConversation } from "../state/channels";
+import { showError } from "../ui/actions";
+import { Boundary } from "../ui/Boundary";
+import { type Recipient, Switcher } from "../workspace/Switcher";
+import { focusDraftLater } from "./typing";
+import { updateDraft } from "./useDraft";
+
+/** Puts a message's card into a recipient's message box, and goes there. It returns the channel's ID. */
+async function forward(message: string, { id, person }: Recipient): Promise<string> {
+  const channel = id === person ? await openConversation([person]) : id;
+  updateDraft(channel, () => ({ quote: message }));
+  navigate(channelPath(channel));
+  return channel;
+}
+
+/** Asks where to forward a message. Nothing is sent until the user has seen any warning in the message box. */
+export function openForward(message: string) {
+  modals.open({
+    title: "Forward to",
+    returnFocus: false, // the message box takes the focus
+    children: (
+      <Boundary>
+        <Stack gap="xs">
+          <Text c="dimmed">You can add a note before you send it.</Text>
+          <Switcher onChoose={(recipient) => focusDraftLater(forward(message, recipient)).catch(showError)} />
+        </Stack>
+      </Boundary>
+    ),
+  });
+}
