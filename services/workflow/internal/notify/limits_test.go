@@ -99,6 +99,16 @@ func TestWanted_KeepsOnlyMentionsAtThatLevel(t *testing.T) {
 	require.Equal(t, mentioned, (mentioned|inConversation|watchesChannel).wanted(&p, "ops"))
 }
 
+func TestPreview_DescribesAForwardWithoutItsSource(t *testing.T) {
+	t.Parallel()
+	ev := nostr.Event{Kind: nostr.KindChat, Tags: nostr.Tags{{"q", nostr.ID{1}.String()}}}
+	p := &preview{Channel: "ops", Body: ev.AppendJSON(nil)}
+	_, text := p.render(false)
+	require.Equal(t, "Shared a message", text)
+	_, text = p.render(true)
+	require.Equal(t, "New message", text)
+}
+
 func TestPreview_HidesAnApprovalsTextAndMarksAWebhook(t *testing.T) {
 	t.Parallel()
 	render := func(ev nostr.Event) (title, text string) {

@@ -132,6 +132,8 @@ func (p *preview) render(hideText bool) (title, text string) {
 		return title, oneLine("Approval needed: "+withoutMarkup(request.Message), maxTextLength)
 	case hideText:
 		ev.Content = ""
+	case ev.Content == "" && ev.Tags.Count("q") > 0: // the recipient may be unable to read the quoted message
+		return title, "Shared a message"
 	}
 	return title, cmp.Or(oneLine(withoutMarkup(ev.Content), maxTextLength), "New message")
 }
