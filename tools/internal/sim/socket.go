@@ -200,6 +200,9 @@ func answer(result chan<- error, err error) {
 func (s *Socket) write(ctx context.Context, frame []byte) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
 	defer cancel()
+	if s.user.OnSend != nil {
+		s.user.OnSend(frame)
+	}
 	if s.conn.Write(ctx, frame) != nil {
 		s.conn.Close() // Read reports the failure
 	}

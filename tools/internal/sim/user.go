@@ -32,6 +32,8 @@ type User struct {
 	SignLogin func(*nostr.Event)
 	// OnFrame, if set, sees each frame that follows a login. Set it before the first connection.
 	OnFrame func(frame []byte)
+	// OnSend, if set, sees each frame that the user sends after a login.
+	OnSend func(frame []byte)
 	// Lazy saves CPU time: while no request waits for an answer, frames are read up to five seconds late.
 	// Set it before the first connection.
 	Lazy bool

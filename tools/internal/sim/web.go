@@ -45,7 +45,7 @@ const maxPresences = 50
 // returnInterval is the minimum time between two pages that Return loads (services/web/src/state/refresh.ts).
 const returnInterval = time.Minute
 
-// Web sends what the web app sends. Keep it in step with services/web/src/state.
+// Web sends what the web app sends. services/web/e2e/simulation.spec.ts compares the two.
 //
 // The caller connects the user, and then calls one of Start, Attach, Reconnect and Wake. Those methods
 // must not run concurrently with each other.
@@ -53,6 +53,12 @@ type Web struct {
 	*Browser
 	// Channels are the user's channels, and Peers are the people in the sidebar. ListChannels sets both.
 	Channels, Peers []string
+	// Conversations has the other participants of those channels that are conversations. ListChannels sets it too.
+	Conversations map[string][]string
+	// KnowsAuthors spares the lookups of people, as in a tab that has been open for long.
+	KnowsAuthors bool
+	// Version080 selects the requests of the app of version 0.8.0, for a comparison with that version.
+	Version080 bool
 	// Follow, if set, can add OnLive and OnEvent to each subscription for the messages of channels.
 	Follow func(sub *Subscription, channels []string)
 
@@ -72,9 +78,9 @@ func NewWeb(u *User) *Web { return &Web{Browser: &Browser{User: u}} }
 
 // Start does what the web app does when it loads, except for opening a channel.
 func (w *Web) Start(ctx context.Context) error {
-	lookUpPeers := func(ctx context.Context) error { return w.lookUp(ctx, w.Peers) }
+	lookUpPeers := func(ctx context.Context) error { return w.lookUp(ctx, append([]string{w.me()}, w.Peers...)) }
 	return wait.Steps(ctx, w.ListChannels, w.subscribeAll, lookUpPeers, w.announce, w.loadPresence, w.refresh,
-		w.listGroups)
+		w.listGroups, w.loadPreferences)
 }
 
 // Attach puts the app in the state that follows Start, without its reads. The caller sets Channels.
@@ -90,17 +96,21 @@ func (w *Web) Reconnect(ctx context.Context) error {
 	return wait.Steps(ctx, w.loadPresence, w.reloadPage)
 }
 
+// Visible returns the channel on screen, or "" for a tab in the background.
+func (w *Web) Visible() string { return *cmp.Or(w.visible.Load(), new("")) }
+
 // Show brings the tab to the foreground with a channel that it has loaded. It makes no request.
 func (w *Web) Show(channel string) { w.visible.Store(&channel) }
 
-// Return follows a switch back to the app's window. It loads at most one page a minute.
+// Return follows a switch back to the app's window. It loads the unread counts and the preferences each time, and
+// the groups and the page at most once a minute.
 func (w *Web) Return(ctx context.Context) error {
 	last := w.returnedAt.Load()
 	if last != nil && time.Since(*last) < returnInterval {
-		return nil
+		return wait.Steps(ctx, w.loadUnread, w.loadPreferences)
 	}
 	w.returnedAt.Store(new(time.Now()))
-	return w.reloadPage(ctx)
+	return wait.Steps(ctx, w.loadUnread, w.loadPreferences, w.listGroups, w.reloadPage)
 }
 
 // reloadPage loads the latest page of the channel on screen, if there is one (ADR 240).
@@ -119,7 +129,8 @@ func (w *Web) Wake(ctx context.Context) error {
 	for _, sub := range w.subs {
 		sub.cursor.Store("")
 	}
-	return wait.Steps(ctx, w.Resume, w.announce, w.loadPresence, w.refresh, w.listGroups, w.ListChannels)
+	return wait.Steps(ctx, w.Resume, w.announce, w.loadPresence, w.refresh, w.listGroups, w.loadPreferences,
+		w.ListChannels)
 }
 
 // Resume waits until all subscriptions have caught up from their cursors.
@@ -165,6 +176,10 @@ func (w *Web) planSubscriptions() {
 		add(Filter{"kinds": []int{39000, 39005}, "#h": ids, "limit": 0},
 			Filter{"kinds": []int{39000, 39005}, "#d": ids, "limit": 1000})
 		messages := add(Filter{"kinds": liveKinds, "#h": ids, "limit": 0})
+		if !w.Version080 {
+			messages.Filters[0]["kinds"] = append(slices.Clone(liveKinds), int(nostr.KindHuddleLeft))
+			messages.Filters = append(messages.Filters, w.ownRole(ids))
+		}
 		if w.Follow != nil {
 			w.Follow(messages, ids)
 		}
@@ -188,6 +203,7 @@ func (w *Web) watched() []string { return w.Peers[:min(len(w.Peers), maxPresence
 func (w *Web) ListChannels(ctx context.Context) error {
 	w.Channels = nil
 	w.Peers = nil
+	w.Conversations = map[string][]string{}
 	query := api.ChannelQuery{Joined: true, Paging: api.Paging{Limit: 500}}
 	for {
 		page, err := api.ListChannels.Call(ctx, w, query)
@@ -196,6 +212,7 @@ func (w *Web) ListChannels(ctx context.Context) error {
 			for _, key := range ch.Participants {
 				if key != w.Config.PubKey() {
 					w.Peers = append(w.Peers, key.String())
+					w.Conversations[ch.ID] = append(w.Conversations[ch.ID], key.String())
 				}
 			}
 		}
@@ -225,7 +242,16 @@ func (w *Web) refresh(ctx context.Context) error {
 	if err := w.Call(ctx, http.MethodGet, "/api/members?pubkey="+w.me(), nil, nil); err != nil {
 		return err
 	}
+	return w.loadUnread(ctx)
+}
+
+func (w *Web) loadUnread(ctx context.Context) error {
 	_, err := api.GetUnread.Call(ctx, w, api.UnreadQuery{})
+	return err
+}
+
+func (w *Web) loadPreferences(ctx context.Context) error {
+	_, err := api.GetNotifications.Call(ctx, w, api.Empty{})
 	return err
 }
 
@@ -237,7 +263,7 @@ func (w *Web) listGroups(ctx context.Context) error {
 func (w *Web) lookUp(ctx context.Context, keys []string) error {
 	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
 		_, isKnown := w.known.Load(key)
-		return isKnown
+		return isKnown || w.KnowsAuthors
 	})
 	if len(keys) == 0 {
 		return nil
@@ -269,7 +295,7 @@ func (w *Web) Open(ctx context.Context, channel, thread string) (ids []string, e
 	var group errgroup.Group
 	if thread == "" {
 		w.Show(channel)
-		group.Go(func() error { return w.WatchChannel(ctx, channel) })
+		group.Go(func() error { return w.watchChannel(ctx, channel) })
 	}
 	ids, err = w.loadMessages(ctx, channel, thread, "")
 	return ids, cmp.Or(group.Wait(), err)
@@ -290,7 +316,10 @@ func (w *Web) loadMessages(ctx context.Context, channel, thread, before string) 
 		request["thread"] = thread
 	}
 	var page struct {
-		Messages     []struct{ ID, PubKey string }
+		Messages []struct {
+			ID, PubKey string
+			Kind       nostr.Kind
+		}
 		Placeholders []api.Placeholder
 	}
 	if err := w.Call(ctx, http.MethodPost, api.GetHistory.Route.Path(), request, &page); err != nil {
@@ -299,7 +328,9 @@ func (w *Web) loadMessages(ctx context.Context, channel, thread, before string) 
 	var authors []string
 	for _, m := range page.Messages {
 		ids = append(ids, m.ID)
-		authors = append(authors, m.PubKey)
+		if m.Kind != nostr.KindSystemMessage { // the app knows the relay's key
+			authors = append(authors, m.PubKey)
+		}
 	}
 	for _, p := range page.Placeholders {
 		ids = slices.Insert(ids, p.Index, p.ID.String())
@@ -308,27 +339,57 @@ func (w *Web) loadMessages(ctx context.Context, channel, thread, before string) 
 	return ids, w.lookUp(ctx, slices.Compact(authors))
 }
 
-// WatchChannel reloads a channel's details. It follows the channel's members, huddles, agents' progress and
-// typing, in place of the previous channel's.
-func (w *Web) WatchChannel(ctx context.Context, channel string) error {
-	var group errgroup.Group
-	replace := func(current *atomic.Pointer[Subscription], filters ...Filter) {
-		group.Go(func() error {
-			sub := &Subscription{Resumable: true, Filters: filters}
-			err := w.Subscribe(ctx, sub)
-			previous := current.Swap(sub)
-			if s := w.Socket(); previous != nil && s != nil {
-				s.Unsubscribe(ctx, previous)
-			}
-			return err
-		})
+// MarkRead records that the user has read a channel up to a message, or else all of it.
+func (w *Web) MarkRead(ctx context.Context, channel string, message nostr.ID) error {
+	mark := api.Mark{Timeline: api.Timeline{Channel: channel}, Message: message}
+	_, err := api.MarkRead.Call(ctx, w, api.ReadUpdate{Marks: []api.Mark{mark}, Client: "tab"})
+	return err
+}
+
+// watchChannel follows a channel's typing and its agents' progress, in place of the previous channel's.
+func (w *Web) watchChannel(ctx context.Context, channel string) error {
+	ephemeral := Filter{"kinds": []nostr.Kind{nostr.KindTurnProgress, nostr.KindTyping}, "#h": []string{channel}, "limit": 0}
+	if w.Version080 {
+		return w.watchChannel080(ctx, channel, ephemeral)
 	}
+	return w.replace(ctx, &w.activity, ephemeral)
+}
+
+// watchChannel080 also reads and follows what a page of version 0.8.0 lacks.
+func (w *Web) watchChannel080(ctx context.Context, channel string, ephemeral Filter) error {
 	h := []string{channel}
-	since := time.Now().Add(-24 * time.Hour).Unix()
-	replace(&w.activity, Filter{"kinds": []int{48100, 48101, 48102, 48103}, "#h": h, "since": since, "limit": 500},
-		Filter{"kinds": []nostr.Kind{nostr.KindTurnProgress, nostr.KindTyping}, "#h": h, "limit": 0})
-	replace(&w.roster, Filter{"kinds": []int{40099}, "#h": h, "limit": 0},
-		Filter{"kinds": []int{9000, 39001}, "#h": h, "#p": []string{w.me()}, "limit": 0})
-	_, err := api.ListChannels.Call(ctx, w, api.ChannelQuery{IDs: h})
+	var group errgroup.Group
+	group.Go(func() error {
+		since := time.Now().Add(-24 * time.Hour).Unix()
+		huddles := Filter{"kinds": []int{48100, 48101, 48102, 48103}, "#h": h, "since": since, "limit": 500}
+		return w.replace(ctx, &w.activity, huddles, ephemeral)
+	})
+	if peers, ok := w.Conversations[channel]; ok {
+		err := w.Call(ctx, http.MethodPost, api.LookUpNames.Route.Path(), map[string]any{"pubkeys": peers}, nil)
+		return cmp.Or(w.replace(ctx, &w.roster), group.Wait(), err)
+	}
+	err := w.replace(ctx, &w.roster, Filter{"kinds": []int{40099}, "#h": h, "limit": 0}, w.ownRole(h))
+	if err == nil {
+		_, err = api.ListChannels.Call(ctx, w, api.ChannelQuery{IDs: h})
+	}
 	return cmp.Or(group.Wait(), err)
+}
+
+// ownRole selects the events that can give the user another role in some channels.
+func (w *Web) ownRole(channels []string) Filter {
+	return Filter{"kinds": []int{9000, 39001}, "#h": channels, "#p": []string{w.me()}, "limit": 0}
+}
+
+// replace closes a subscription, and opens another in its place unless there are no filters.
+func (w *Web) replace(ctx context.Context, current *atomic.Pointer[Subscription], filters ...Filter) (err error) {
+	var sub *Subscription
+	if len(filters) > 0 {
+		sub = &Subscription{Resumable: true, Filters: filters}
+		err = w.Subscribe(ctx, sub)
+	}
+	previous := current.Swap(sub)
+	if s := w.Socket(); previous != nil && s != nil {
+		s.Unsubscribe(ctx, previous)
+	}
+	return err
 }

@@ -15,6 +15,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/apiary-relay/apiary/tools/bench/internal/monitor"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
@@ -148,6 +149,7 @@ func (r *run) serve(ctx context.Context, all ...func(context.Context)) (err erro
 	r.cancel = cancel
 	r.relay = newRelay(r.server.Addr, r.check)
 	r.meter = &meter{db: r.db, relay: r.relay, pids: []int{r.server.PID, r.db.server.pid}}
+	r.meter.server = monitor.Server(r.server)
 	for _, step := range all {
 		step(steps)
 		if steps.Err() != nil {

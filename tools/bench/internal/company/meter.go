@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/tools/bench/internal/monitor"
 	"github.com/apiary-relay/apiary/tools/internal/sim/usage"
 )
 
@@ -37,6 +38,8 @@ WHERE dbid = (SELECT oid FROM pg_database WHERE datname = $1) AND userid <> curr
 type cost struct {
 	Statements float64 `json:"statements"`
 	Buffers    float64 `json:"buffers"`
+	// RPCs counts the calls between services.
+	RPCs float64 `json:"rpcs"`
 	// Bytes and Presences are totals of what all clients received.
 	Bytes     float64 `json:"bytes"`
 	Presences float64 `json:"presence_events"`
@@ -57,13 +60,15 @@ type sample struct {
 	seconds               float64
 	statements            map[int64]statement
 	cpu, bytes, presences float64
+	rpcs                  float64
 }
 
 // meter reads the counters of a server.
 type meter struct {
-	db    *database
-	relay *relay
-	pids  []int
+	db     *database
+	relay  *relay
+	pids   []int
+	server *monitor.Process
 	// idle is the increase over a period without requests.
 	idle sample
 }
@@ -84,6 +89,11 @@ func (m *meter) read(ctx context.Context) sample {
 		return nil
 	})
 	m.relay.check(err)
+	metrics, err := m.server.Scrape(context.WithoutCancel(ctx))
+	m.relay.check(err)
+	for _, series := range metrics["rpc_server_call_duration_seconds"].GetMetric() {
+		s.rpcs += float64(series.GetHistogram().GetSampleCount())
+	}
 	for _, pid := range m.pids {
 		cpu, err := usage.TreeCPU(ctx, pid)
 		m.relay.check(err)
@@ -104,6 +114,7 @@ func (s sample) minus(other sample, factor float64) sample {
 	d := sample{
 		seconds: s.seconds - factor*other.seconds, statements: map[int64]statement{}, cpu: max(s.cpu-factor*other.cpu, 0),
 		bytes: s.bytes - factor*other.bytes, presences: s.presences - factor*other.presences,
+		rpcs: s.rpcs - factor*other.rpcs,
 	}
 	for id, st := range s.statements {
 		st.calls = max(st.calls-factor*other.statements[id].calls, 0)
@@ -129,6 +140,7 @@ func (r *run) calibrate(ctx context.Context) {
 	idle := r.meter.read(ctx).minus(before, 1)
 	idle.bytes = 0
 	idle.presences = 0
+	idle.rpcs = 0
 	r.meter.idle = idle
 }
 
@@ -172,7 +184,7 @@ func (r *run) take(ctx context.Context, n int, work func()) cost {
 // per returns the cost of one of the n operations that have used s.
 func (s sample) per(n int) cost {
 	times := float64(n)
-	c := cost{CPU: s.cpu / times, Bytes: s.bytes / times, Presences: s.presences / times}
+	c := cost{CPU: s.cpu / times, Bytes: s.bytes / times, Presences: s.presences / times, RPCs: s.rpcs / times}
 	for _, st := range s.statements {
 		st.calls /= times
 		st.buffers /= times
@@ -256,5 +268,8 @@ func medianOf(costs []cost) cost {
 	median.Statements = costs[len(costs)/2].Statements
 	slices.SortFunc(costs, func(a, b cost) int { return cmp.Compare(a.rechecks, b.rechecks) })
 	median.rechecks = costs[len(costs)/2].rechecks
+	for _, c := range costs {
+		median.RPCs = min(median.RPCs, c.RPCs) // only the periodic calls vary
+	}
 	return median
 }

@@ -19,6 +19,7 @@ import (
 const (
 	opStart         = "Start the web app"
 	opWake          = "Wake the web app after a day" //nolint:gosec // not a secret
+	opSwitch        = "Switch to #everyone, and mark it read"
 	opLoneWrite     = "Back-to-back lone write"
 	opConnect       = "Everybody connects, per client"
 	opPost          = "Post in a small channel"
@@ -79,7 +80,7 @@ func (r *run) reads(ctx context.Context) {
 	r.measureEach(ctx, "Unread summary", func(int) { get(ctx, a, api.GetUnread, api.UnreadQuery{}) })
 	r.measureEach(ctx, "Unread summary, veteran", func(int) { get(ctx, v, api.GetUnread, api.UnreadQuery{}) })
 	messages := a.openEveryone(ctx, "")
-	if len(messages) < maxCalls {
+	if len(messages) < 2*maxCalls {
 		r.check(errors.New("#everyone has too few messages"))
 		return
 	}
@@ -91,7 +92,16 @@ func (r *run) reads(ctx context.Context) {
 	}
 	r.measureEach(ctx, "Mark read", mark(a))
 	r.measureEach(ctx, "Mark read, veteran", mark(v))
-	r.measureEach(ctx, "Open #everyone", func(int) { a.openEveryone(ctx, "") })
+	a.KnowsAuthors = true
+	r.measureRounds(ctx, maxCalls,
+		operation{"Open a small channel", func(int) {
+			_, err := a.Open(ctx, inChannel(r.smallChannel())[1], "")
+			r.check(err)
+		}},
+		operation{opSwitch, func(i int) {
+			a.openEveryone(ctx, "")
+			mark(a)(maxCalls + i)
+		}})
 	thread := one[string](ctx, r, `
 SELECT encode(id, 'hex') FROM ingest.reply_counts JOIN ingest.events USING (community_id, id)
 WHERE events.channel_id = 1 ORDER BY abs(descendants - 8), events.seq DESC LIMIT 1`)

@@ -94,7 +94,7 @@ func (w *web) loadPage(ctx context.Context, v view) (older *cursor, err error) {
 
 // markRead assumes that people open a channel because it has unread messages. Measure records a failure.
 func (w *web) markRead(ctx context.Context, channel string) {
-	_, _ = api.MarkRead.Call(ctx, w.app, api.ReadUpdate{Marks: []api.Mark{{Timeline: api.Timeline{Channel: channel}}}})
+	_ = w.app.MarkRead(ctx, channel, nostr.ID{})
 }
 
 // scrollBack opens another channel if the human has reached the start, so that each scroll costs a page.
@@ -105,25 +105,52 @@ func (h *human) scrollBack(ctx context.Context, random *rand.Rand) error {
 	return h.show(ctx, view{channel: h.pickChannel(random)})
 }
 
-// openConversation asks the relay for the conversation with the human's partner, and shows it.
+// openConversation shows the conversation with the human's partner.
 func (h *human) openConversation(ctx context.Context, _ *rand.Rand) error {
+	find := h.requestConversation
+	if h.web != nil {
+		find = h.web.findConversation
+	}
+	id, err := find(ctx)
+	if err != nil {
+		return err
+	}
+	return h.show(ctx, view{channel: id})
+}
+
+// findConversation is like requestConversation, but asks only once. The app then has it in its sidebar.
+func (w *web) findConversation(ctx context.Context) (string, error) {
+	if id := w.conversation.Load(); id != nil {
+		return *id, nil
+	}
+	id, err := w.requestConversation(ctx)
+	if err == nil {
+		w.conversation.Store(&id)
+	}
+	return id, err
+}
+
+func (u *user) partner() string { return u.run.pubKey(u.run.Partner(u.Member)) }
+
+// requestConversation asks the relay for the ID of the conversation with the user's partner.
+func (u *user) requestConversation(ctx context.Context) (string, error) {
 	request := sdk.OpenDM()
-	request.Tags = append(request.Tags, nostr.Tag{"p", h.run.pubKey(h.run.Partner(h.Member))})
+	request.Tags = append(request.Tags, nostr.Tag{"p", u.partner()})
 	var receipt sdk.Receipt
-	err := h.send(request, time.Now(), func() (err error) {
-		receipt.Message, err = h.device.HTTP.Publish(ctx, request)
+	err := u.send(request, time.Now(), func() (err error) {
+		receipt.Message, err = u.device.HTTP.Publish(ctx, request)
 		return err
 	})
 	if err != nil {
-		return err
+		return "", err
 	}
 	var opened struct {
 		Channel string `json:"channel_id"`
 	}
 	if !receipt.Response(&opened) {
-		return fmt.Errorf("the relay named no conversation: %.100q", receipt.Message)
+		return "", fmt.Errorf("the relay named no conversation: %.100q", receipt.Message)
 	}
-	return h.show(ctx, view{channel: opened.Channel})
+	return opened.Channel, nil
 }
 
 func (h *human) search(ctx context.Context, random *rand.Rand) error {

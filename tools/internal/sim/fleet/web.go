@@ -1,8 +1,10 @@
 package fleet
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,14 +27,23 @@ type web struct {
 	caughtUp atomic.Pointer[socket]
 	// loading keeps a session's load from overlapping with the end of the previous one.
 	loading sync.Mutex
+	// conversation is the ID of the one with the human's partner, once the app has it in its sidebar.
+	conversation atomic.Pointer[string]
 }
 
 func newWeb(ctx context.Context, u *user) *web {
 	w := &web{user: u, app: sim.NewWeb(u.device)}
+	w.app.KnowsAuthors = u.Preloaded
+	w.app.Version080 = u.run.Web.Version080
 	in := &inbox{resumes: true, online: w.isCaughtUp}
 	w.app.Follow = func(sub *sim.Subscription, channels []string) {
 		sub.OnLive = func() { u.run.ledger.subscribe(in, channels) }
-		sub.OnEvent = func(frame wire.RelayFrame, live bool) { u.receive(in, frame, live) }
+		sub.OnEvent = func(frame wire.RelayFrame, live bool) {
+			u.receive(in, frame, live)
+			if live && w.isWatching(frame.RawEvent) {
+				u.run.spawn(func() { w.markRead(ctx, w.app.Visible()) })
+			}
+		}
 	}
 	w.app.Measure = func(ctx context.Context, op string, attempt action) error {
 		err := u.try(ctx, op, time.Now(), requestTimeout, attempt)
@@ -48,6 +59,18 @@ func newWeb(ctx context.Context, u *user) *web {
 		}
 	})
 	return w
+}
+
+// inForeground reports whether the human keeps the app's window in front. Half of them do.
+func (w *web) inForeground() bool { return w.Index%2 == 0 }
+
+// isWatching reports whether the human reads an event as it arrives, because it is another person's message in the
+// channel on screen.
+func (w *web) isWatching(event []byte) bool {
+	channel := w.app.Visible()
+	has := func(text string) bool { return bytes.Contains(event, []byte(text)) }
+	return w.run.Human.Opens > 0 && w.inForeground() && channel != "" && has(channel) && has(timedPrefix) &&
+		!has(`["e",`) && !has(w.self[0])
 }
 
 func (w *web) isCaughtUp() bool {
@@ -76,7 +99,15 @@ func (w *web) catchUp(ctx context.Context) error {
 	if w.Preloaded {
 		w.app.Channels = w.channels
 		w.app.Peers = w.peers(webPeers)
-		if w.Index%2 == 0 { // the other tabs are in the background until their human opens a channel
+		if w.run.Human.Conversations > 0 {
+			id, err := w.findConversation(ctx)
+			if err != nil {
+				return err
+			}
+			w.app.Channels = append(slices.Clone(w.channels), id)
+			w.app.Conversations = map[string][]string{id: {w.partner()}}
+		}
+		if w.inForeground() { // the other tabs are in the background until their human opens a channel
 			w.app.Show(w.channels[0])
 		}
 		return w.app.Attach(ctx)

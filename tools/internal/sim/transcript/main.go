@@ -1,0 +1,120 @@
+// Command transcript prints the requests of the simulated web app, so that services/web/e2e/simulation.spec.ts can
+// compare them with those of the real one.
+//
+//	transcript ORIGIN SECRET_KEY FIRST_CHANNEL SECOND_CHANNEL CONVERSATION
+//
+// The output is a JSON object with a list for each step. An element is a WebSocket frame, or the method, URL and
+// body of an HTTP request.
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/tools/internal/cli"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
+)
+
+func main() { cli.Main("transcript", run) }
+
+// recorder is an http.RoundTripper that collects requests and frames.
+type recorder struct {
+	http.Transport
+	mu   sync.Mutex
+	sent []any // guarded by mu
+}
+
+func (r *recorder) add(request any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.sent = append(r.sent, request)
+}
+
+// take returns what was sent since the previous call.
+func (r *recorder) take() []any {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	sent := r.sent
+	r.sent = nil
+	return sent
+}
+
+func (r *recorder) RoundTrip(req *http.Request) (resp *http.Response, err error) {
+	var body []byte
+	if req.Body != nil {
+		if body, err = io.ReadAll(req.Body); err != nil {
+			return nil, err
+		}
+		req.Body = io.NopCloser(bytes.NewReader(body))
+	}
+	r.add([]string{req.Method, req.URL.String(), string(body)})
+	return r.Transport.RoundTrip(req)
+}
+
+func run(ctx context.Context, args []string, out, _ io.Writer) error {
+	if len(args) != 5 {
+		return cli.Usage(errors.New("want an origin, a secret key, two channels and a conversation"))
+	}
+	origin, originErr := url.Parse(args[0])
+	key, keyErr := nostr.ParseSecretKey(args[1])
+	if err := errors.Join(originErr, keyErr); err != nil {
+		return cli.Usage(err)
+	}
+	addr := net.JoinHostPort("127.0.0.1", origin.Port())
+	r := &recorder{}
+	r.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
+	app := sim.NewWeb(sim.NewUser(client.Config{URL: "ws://" + origin.Host, Addr: addr, Key: key, Transport: r}))
+	defer app.Close()
+	app.OnSend = func(frame []byte) { r.add(json.RawMessage(frame)) }
+	if err := errors.Join(app.Connect(ctx), app.StartSession(ctx)); err != nil {
+		return err
+	}
+	r.take()
+	transcript := map[string][]any{}
+	for _, s := range steps(ctx, app, args[2], args[3], args[4]) {
+		if err := s.run(); err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
+		transcript[s.name] = r.take()
+	}
+	return json.NewEncoder(out).Encode(transcript)
+}
+
+type step struct {
+	name string
+	run  func() error
+}
+
+func steps(ctx context.Context, app *sim.Web, first, second, conversation string) []step {
+	open := func(channel string) error {
+		_, err := app.Open(ctx, channel, "")
+		return err
+	}
+	read := func(channel string) error { return errors.Join(open(channel), app.MarkRead(ctx, channel, nostr.ID{})) }
+	publish := func(kind nostr.Kind, content string) error {
+		_, err := app.Publish(ctx, kind, content, nostr.Tag{"h", second})
+		return err
+	}
+	return []step{
+		{"start", func() error { return errors.Join(app.Start(ctx), open(first)) }},
+		{"conversation", func() error { return read(conversation) }},
+		{"switch", func() error { return read(second) }},
+		{"post", func() error { return errors.Join(publish(nostr.KindTyping, ""), publish(nostr.KindChat, "hello")) }},
+		{"arrival", func() error { return app.MarkRead(ctx, second, nostr.ID{}) }},
+		{"idle minute", func() error { return app.PollMentions(ctx, time.Now()) }},
+		{"return", func() error { return app.Return(ctx) }},
+	}
+}
