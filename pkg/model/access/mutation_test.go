@@ -15,6 +15,8 @@ import (
 // cannot change a result.
 var shortcuts = map[string][]string{
 	"NotVanished": {"NOT (SELECT has_vanished FROM reader)"},
+	// It comes with Retired, and a person's current key has no replacement.
+	"Standing": {"acl_archived_identities.replaced_by IS NOT NULL"},
 	"InAudience": {
 		// Of the kinds that are not public, only shared ones can have a NULL audience.
 		"e.kind = ANY ('{30175,30178}'::int[])",

@@ -65,6 +65,22 @@ func userProbe(name, fragment string, o objects, want func(c *community, user, o
 	return probe{name: name, fragment: fragment, query: forUsers(o, "{}"), want: want}
 }
 
+func (c *community) isDeactivated(user string) bool {
+	lapsed := !unexpired(c.leasedUntil(user)) && !c.hasBan(user) && !c.hasBan(c.agents[user].owner)
+	return !c.user(user).Admitted(c.settings()) && (!lapsed || !c.user(user).Member)
+}
+
+func (c *community) standing(user string) string {
+	person := cmp.Or(c.identities[user].replacedBy, user)
+	switch {
+	case c.isDeactivated(person) && !c.isRetired(person):
+		return "deactivated"
+	case !c.isDeactivated(person) && c.user(person).Role == access.RoleGuest:
+		return "guest"
+	}
+	return ""
+}
+
 // eventProbe tests a fragment that applies only to admitted readers.
 func eventProbe(name, fragment string, want func(reader, event) bool) probe {
 	return probe{
@@ -112,10 +128,10 @@ var keyProbes = []probe{
 	}),
 	userProbe("Admitted", access.Admitted("mc.id", "mu.key"), nothing,
 		func(c *community, user, _ string) any { return c.user(user).Admitted(c.settings()) }),
-	userProbe("Deactivated", access.Deactivated("mc.id", "mu.key"), nothing, func(c *community, user, _ string) any {
-		lapsed := !unexpired(c.leasedUntil(user)) && !c.hasBan(user) && !c.hasBan(c.agents[user].owner)
-		return !c.user(user).Admitted(c.settings()) && (!lapsed || !c.user(user).Member)
-	}),
+	userProbe("Deactivated", access.Deactivated("mc.id", "mu.key"), nothing,
+		func(c *community, user, _ string) any { return c.isDeactivated(user) }),
+	userProbe("Standing", access.Standing("mc.id", "mu.key"), nothing,
+		func(c *community, user, _ string) any { return c.standing(user) }),
 	userProbe("ModeratorRole", access.ModeratorRole(access.StoredRole("mc.id", "mu.key")), nothing,
 		func(c *community, user, _ string) any { return c.user(user).Role.Moderates() }),
 	userProbe("Moderator", access.Moderator("mc.id", "mu.key"), nothing,
