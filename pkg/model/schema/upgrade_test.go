@@ -24,7 +24,7 @@ var release = flag.String("release", "", "record the current schema as that of t
 // Dumps of new databases.
 const (
 	// releasedFile is from the latest release.
-	releasedFile = "testdata/0.8.0.sql"
+	releasedFile = "testdata/0.9.0.sql"
 	// baselineFile is from schema.BaselineRelease, the oldest release that an upgrade can start from.
 	baselineFile = "testdata/0.6.0.sql"
 )
