@@ -8,6 +8,7 @@ import { awaitEvent, seedIncident } from "./incident";
 import { checkout, push } from "./repository";
 import { seed } from "./seed";
 import { repositoryRoot, startServer } from "./server";
+import { seedTeams, welcomeVisitor } from "./teams";
 
 // The terminal also interrupts the relay. Stay alive until it exits, to delete its data.
 process.on("SIGINT", () => {});
@@ -39,6 +40,7 @@ try {
   const invite = ["community", "invite-owner", "localhost", "--data", relay.data, "--link", origin];
   ownerLink = execFileSync("bin/apiary", invite, { cwd: repositoryRoot, encoding: "utf8" }).trim();
   const team = await seed(owner);
+  await seedTeams(owner);
   // An agent starts in this repository for every asker only if Tomás is an admin of its channel.
   await owner.publish(Kind.PutUser, { h: "engineering", p: team.tomas.pubkey, role: "admin" });
   push(team.tomas, `/git/${team.tomas.pubkey}/checkout`, checkout, ["main", "fix/jitter"]);
@@ -54,6 +56,7 @@ try {
   await seedIncident(owner, team.priya);
   await awaitEvent(owner, Kind.Chat, "ready to merge");
   await owner.patch("/api/settings", { default_channels: channels });
+  await welcomeVisitor(owner, team);
 } catch (error) {
   await stop();
   throw error;
@@ -64,6 +67,8 @@ console.log(`Open this link to join the sample workspace as an owner (it works o
 
 In #engineering, send "@Pilot fix the retry delay", and open the thread to watch the agent work. Then
 choose Review and Merge. The agents follow a script, so they need no model key.
+
+Open Inbox to catch up with the other channels.
 
 For the operator view, sign in with the key in ${relay.data}/operator.key:
     http://operator.localhost:${port}
