@@ -90,8 +90,8 @@ export const link = (scope: Scope, name: string) => scope.getByRole("link", { na
 export const message = (scope: Scope, text: string) => scope.getByRole("article").filter({ hasText: text });
 export const composer = (scope: Scope) => scope.getByPlaceholder(/^(Message |Reply)/).last();
 
-/** Opens the app with a saved session. */
-export async function openAs(page: Page, { pubkey, secret, origin }: Client): Promise<Page> {
+/** Opens the app with a saved session, at the path of a screen if there is one. */
+export async function openAs(page: Page, { pubkey, secret, origin }: Client, path?: string): Promise<Page> {
   const session = {
     version: 0,
     state: { pubkey, credentials: { type: "key", secret: bytesToHex(secret) }, backedUp: true },
@@ -103,7 +103,7 @@ export async function openAs(page: Page, { pubkey, secret, origin }: Client): Pr
       localStorage.setItem("session", json),
     { key: pubkey, json: JSON.stringify(session) },
   );
-  await page.goto(origin);
+  await page.goto(path ? `${origin}/#${path}` : origin);
   return page;
 }
 

@@ -2,6 +2,7 @@
 
 import { expect, type Page, type Route } from "@playwright/test";
 import fc from "fast-check";
+import { encrypt, getConversationKey } from "nostr-tools/nip44";
 import type { Client } from "../demo/client";
 import { Kind, now } from "../src/relay/events";
 import { replica, run } from "./cluster";
@@ -230,8 +231,11 @@ test("a link finds a nested reply whose ancestors were deleted", async ({ owner,
   }
 });
 
-/** Returns the actions of other people on a channel. Each takes a random number, and can be refused. */
-function randomActions(owner: Client, people: Client[], root: string) {
+/**
+ * Returns the actions of other people on a channel, and those of the reader on another device. Each takes a
+ * random number, and can be refused.
+ */
+function randomActions(owner: Client, reader: Client, people: Client[], root: string) {
   const messages = [{ id: root, author: people[0] as Client }];
   const annotations: typeof messages = [];
   const removed: string[] = [];
@@ -246,7 +250,17 @@ function randomActions(owner: Client, people: Client[], root: string) {
       author,
       id: await author.publish(kind, { h, ...tags }, text, start + annotations.length),
     });
+  let version = start;
   return {
+    elsewhere: (n: number) => pick(people, n >> 8).publish(Kind.Chat, { h: "sales" }, `aside ${n}`),
+    mention: (n: number) => write(n, { h, p: reader.pubkey }),
+    read: (n: number) => reader.post("/api/read", { marks: [{ channel: h, message: pick(messages, n).id }] }),
+    arrange(n: number) {
+      const sections = [{ id: "own", name: `Section ${n}`, order: 0 }];
+      const text = JSON.stringify({ version: 1, sections, assignments: { [pick([h, "sales"], n)]: "own" } });
+      const content = encrypt(text, getConversationKey(reader.secret, reader.pubkey));
+      return reader.publish(Kind.ReadState, { d: "channel-sections" }, content, ++version);
+    },
     post: (n: number) => write(n, { h }),
     answer: (n: number) => write(n, replyTo(root)),
     reply: (n: number) => write(n, { ...replyTo(pick(messages, n).id), broadcast: String((n >> 4) % 3) }),
@@ -259,7 +273,7 @@ function randomActions(owner: Client, people: Client[], root: string) {
       return annotate(
         author,
         Kind.MessageEdit,
-        { e: id, p: pick([owner, author], n >> 4).pubkey },
+        { e: id, p: pick([owner, reader, author], n >> 4).pubkey },
         `edit ${n}`,
       );
     },
@@ -298,9 +312,18 @@ const contentOf = (page: Page) =>
       ),
     );
 
+/** Returns what the sidebar and the inbox's cards say. The order of cards depends on when a tab was opened. */
+const overviewOf = async (page: Page) => ({
+  sidebar: await page.locator(".nav-links, .nav-title, .nav-row").allTextContents(),
+  cards: (await page.locator(".page-body article").allTextContents()).sort(),
+});
+
 for (let seed = 1; seed <= Number(process.env.SEEDS ?? 1); seed++) {
   test(`after random actions, an open tab equals a fresh one (seed ${seed})`, async ({ owner, newPage }) => {
     const people = await Promise.all(["Sam", "Kim", "Lee"].map((name) => owner.addMember(name)));
+    const reader = await owner.addMember("Uma");
+    for (const h of ["general", "sales"]) await reader.publish(Kind.JoinRequest, { h });
+    await owner.publish(Kind.Chat, { h: "sales" }, "unread");
     await owner.publish(Kind.Chat, { h }, "welcome");
     const root = await (people[0] as Client).publish(Kind.Chat, { h }, "question");
     await owner.publish(Kind.Chat, { ...replyTo(root), q: root }, "following");
@@ -310,7 +333,14 @@ for (let seed = 1; seed <= Number(process.env.SEEDS ?? 1); seed++) {
       for (const text of ["welcome", "following"]) await expect(message(page, text).first()).toBeVisible();
       return page;
     };
-    const actions = randomActions(owner, people, root);
+    await reader.post("/api/read", { marks: [{ channel: h, thread: root, follow: true }] });
+    const openInbox = async () => {
+      const page = await newPage({ viewport: { width: 1200, height: 2400 } });
+      await openAs(page, reader, "/inbox");
+      await expect(pane(page, "Unread channels")).toContainText("#sales");
+      return page;
+    };
+    const actions = randomActions(owner, reader, people, root);
     const numbers = fc.sample(fc.noBias(fc.nat()), { seed, numRuns: 200 });
     const random = () => numbers.pop() as number;
     const usual = [
@@ -328,25 +358,36 @@ for (let seed = 1; seed <= Number(process.env.SEEDS ?? 1); seed++) {
       "remove",
     ] as const;
     const act = async (...last: (keyof typeof actions)[]) => {
-      const names = Array.from({ length: 12 }, () => usual[random() % usual.length] ?? "post");
+      const names: (keyof typeof actions)[] = Array.from(
+        { length: 12 },
+        () => usual[random() % usual.length] ?? "post",
+      );
+      const overview = ["elsewhere", "mention", "arrange", "read"] as const;
+      for (const name of overview) names.splice(random() % names.length, 0, name);
       for (const name of [...names, ...last])
         await actions[name](random()).catch((error) =>
           expect(String(error)).toMatch(/invalid:|blocked:|banned|not found|trash/),
         );
     };
     const page = await open();
+    const inbox = await openInbox();
     const compare = async () => {
       const fresh = await open();
       await expect(async () => expect(await contentOf(page)).toEqual(await contentOf(fresh))).toPass({
         timeout: 30_000,
       });
       await fresh.close();
+      const freshInbox = await openInbox();
+      await expect(async () => expect(await overviewOf(inbox)).toEqual(await overviewOf(freshInbox))).toPass({
+        timeout: 30_000,
+      });
+      await freshInbox.close();
     };
     await act("remove");
-    await whileOffline(page, () => act("restore", seed % 2 ? "erase" : "remove"));
+    await whileOffline(page, () => whileOffline(inbox, () => act("restore", seed % 2 ? "erase" : "remove")));
     await compare();
     await act("restore", seed % 2 ? "remove" : "erase");
-    await returnTo(page);
+    for (const tab of [page, inbox]) await returnTo(tab);
     await compare();
   });
 }

@@ -82,11 +82,10 @@ for (const input of ["mouse", "touch"]) {
       await expect(sam).toHaveTitle(/^\(1\) Inbox/);
       await press(link(sam, "1 new reply"));
       await look(sam, "thread-follow", "Unfollow");
-      await expect(sam.getByRole("heading", { level: 1 })).toHaveText(touch ? "Thread" : "general");
+      await expect(sam.getByRole("heading", { level: 1 })).toHaveText(touch ? "Thread" : "Inbox");
       await press(button(sam, "Unfollow"));
       await expect(button(sam, "Follow")).toBeVisible();
-      await press(button(sam, "Close thread"));
-      await go(sam, "Inbox");
+      await press(button(sam, "Back to Inbox"));
       await send(region(maya, "Thread"), "It ships today");
     });
 
@@ -99,9 +98,9 @@ for (const input of ["mouse", "touch"]) {
       await expect(region(sam, "Threads")).toBeHidden();
       await press(link(region(sam, "Mentions"), "Open"));
       await expect(link(sam, "an edited message")).toBeVisible();
-      await expect(sam).toHaveTitle(/^general/);
+      await expect(sam).toHaveTitle(/^Inbox/);
       if (!touch) await look(sam, "edit-mention", "an edited message");
-      await go(sam, "Inbox");
+      await press(button(sam, "Back to Inbox"));
     });
 
     await test.step("a direct message is in the inbox, and a call rings until it is missed", async () => {

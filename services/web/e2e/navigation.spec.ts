@@ -41,7 +41,7 @@ test("the sidebar holds a member's own channels, and the rest can be found", asy
   });
 
   await test.step("the list is one tab stop, and follows changes", async () => {
-    await expect(listed(page, "Channels").locator("[tabindex='0']")).toHaveText(["general"]);
+    await expect(listed(page, "Channels").locator("a[tabindex='0']")).toHaveText(["general"]);
     await link(page, "general").press("ArrowDown");
     await expect(link(page, "ops")).toBeFocused();
     await page.keyboard.press("Alt+ArrowDown");

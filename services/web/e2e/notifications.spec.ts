@@ -148,7 +148,7 @@ test("the page and the relay share one set of preferences", async ({ owner, newP
   await button(page, "Save preferences").click();
   await expect(page.getByText("Preferences saved.")).toBeVisible();
   await button(page, "2 hours").click();
-  await expect(page.getByText("Paused until")).toBeVisible();
+  await expect(page.getByRole("dialog").getByText("Paused until")).toBeVisible();
   expect((await account(sam)).preferences).toMatchObject({
     channels: { sales: "all" },
     keywords: ["outage"],

@@ -56,6 +56,22 @@ async function signUp(page: Page, invite: string) {
   await button(page, "Accept invite").click();
 }
 
+/** Sorts the busiest channels into a section, and catches up with the others. */
+async function showInbox(page: Page) {
+  await link(page.getByRole("navigation"), "release-notes 1 unread").waitFor();
+  await chooseFromMenu(button(page, "Options for general"), "Move to a new section");
+  await submitDialog(page, "Create section", { Name: "Launch" });
+  for (const name of ["engineering", "incidents"]) {
+    await chooseFromMenu(button(page, `Options for ${name}`), "Move to Launch");
+    await link(page.getByRole("region", { name: "Launch section" }), name).waitFor();
+  }
+  await go(page, "Inbox");
+  await link(page.getByRole("main"), "#team-platform").click();
+  await page.locator(".page-body").evaluate((list) => list.scrollTo(0, 0));
+  await save(page, "inbox", "keeps a cart for a week");
+  await button(page, "Mark all as read").click();
+}
+
 async function showWorkspace(page: Page) {
   await go(page, "general");
   await openThread(page, "Found it.");
@@ -113,6 +129,7 @@ try {
     reducedMotion: "reduce",
   });
   await signUp(page, await readInvite(demo.stdout));
+  await showInbox(page);
   await showWorkspace(page);
   await showFix(page);
 } finally {

@@ -11,7 +11,7 @@ const badge = (page: Page) =>
     .getByRole("navigation")
     .getByRole("link", { name: /^sales/ })
     .locator(".unread");
-const threadPane = (page: Page) => page.getByRole("region", { name: "Thread" });
+const threadPane = (page: Page) => page.getByRole("region", { name: "Thread", exact: true });
 const numbered = (page: Page, n: number) => message(page, `note ${n}.`);
 const go = (page: Page, name: string) => link(page.getByRole("navigation"), name).click();
 

@@ -43,11 +43,37 @@ const ChannelGroups = lazy(() => import("./ChannelGroups"));
 const Webhooks = lazy(() => import("./Webhooks"));
 const loadLevel = script(() => import("../notifications/channelLevel"), "openChannelLevel");
 
+/** The menu items for a member's own settings of a channel. */
+export function PersonalItems({ channel }: { channel: Channel }) {
+  const starred = stars.use(channel.id);
+  const muted = useMuted(channel.id);
+  return (
+    <>
+      <Menu.Item
+        leftSection={starred ? <StarOff /> : <Star />}
+        onClick={() => stars.set(channel.id, !starred).catch(showError)}
+      >
+        {starred ? "Remove star" : "Star"}
+      </Menu.Item>
+      <Menu.Item
+        leftSection={muted ? <Bell /> : <BellOff />}
+        onClick={() => setLevel(channel.id, muted ? "default" : "none").catch(showError)}
+      >
+        {muted ? "Unmute" : "Mute"}
+      </Menu.Item>
+      <Menu.Item
+        leftSection={<BellRing />}
+        onClick={() => loadLevel().then(({ openChannelLevel }) => openChannelLevel(channel), showError)}
+      >
+        Notification level
+      </Menu.Item>
+    </>
+  );
+}
+
 /** Everything that the user may do with a channel. On phones, it replaces the header's other buttons. */
 export function ChannelMenu({ channel }: { channel: Channel }) {
   const role = useChannelRole(channel);
-  const starred = stars.use(channel.id);
-  const muted = useMuted(channel.id);
   const manages = isManager(role);
   // A webhook depends on its creator's stored role, so standing in for an owner is not enough.
   const seesWebhooks = isManager(useChannelRole({ ...channel, standsIn: false }));
@@ -62,30 +88,7 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
         <IconButton icon={EllipsisVertical} label="Channel menu" />
       </Menu.Target>
       <Menu.Dropdown>
-        {channel.joined && (
-          <Menu.Item
-            leftSection={starred ? <StarOff /> : <Star />}
-            onClick={() => stars.set(channel.id, !starred).catch(showError)}
-          >
-            {starred ? "Remove star" : "Star"}
-          </Menu.Item>
-        )}
-        {channel.joined && (
-          <Menu.Item
-            leftSection={muted ? <Bell /> : <BellOff />}
-            onClick={() => setLevel(channel.id, muted ? "default" : "none").catch(showError)}
-          >
-            {muted ? "Unmute" : "Mute"}
-          </Menu.Item>
-        )}
-        {channel.joined && (
-          <Menu.Item
-            leftSection={<BellRing />}
-            onClick={() => loadLevel().then(({ openChannelLevel }) => openChannelLevel(channel), showError)}
-          >
-            Notification level
-          </Menu.Item>
-        )}
+        {channel.joined && <PersonalItems channel={channel} />}
         <Menu.Item leftSection={<Users />} onClick={() => openChannelMembers(channel.id)}>
           Members
         </Menu.Item>

@@ -1,18 +1,17 @@
 import "./chat.css";
 import { Button, Text } from "@mantine/core";
-import { useMediaQuery } from "@mantine/hooks";
 import { Bell, BellOff, Lock, X } from "lucide-react";
-import { useEffect, useState } from "react";
-import { navigate } from "wouter/use-hash-location";
+import { use, useEffect, useState } from "react";
 import { AgentWork } from "../agents";
 import { watchActivity } from "../state/activity";
-import { type Channel, channelPath, useChannel, useChannelLoading } from "../state/channels";
+import { type Channel, useChannel, useChannelLoading } from "../state/channels";
+import { showScope } from "../state/links";
 import { watch } from "../state/messages";
 import type { Order } from "../state/ranking";
 import { setFollowing, useFollows } from "../state/unread";
 import { IconButton, quietButton } from "../ui/actions";
 import { Boundary } from "../ui/Boundary";
-import { Header } from "../ui/layout";
+import { BackButton, Header, PaneTitle } from "../ui/layout";
 import { lazy } from "../ui/lazy";
 import { Empty, Loading } from "../ui/states";
 import { Audience } from "./Audience";
@@ -87,17 +86,16 @@ export function ChannelView({ id, thread, message }: ChannelViewProps) {
 function Thread({ channel, thread, message }: { channel: Channel; thread: string; message?: string }) {
   // The relay keeps a position only in a thread that has replies.
   const [hasReplies, setHasReplies] = useState(false);
-  // In a narrow window, chat.css hides the channel and its heading.
-  const Title = useMediaQuery("(width < 68em)", undefined, { getInitialValueInEffect: false }) ? "h1" : "h2";
   return (
     <section className="pane thread" aria-label="Thread">
       <header className="pane-header">
-        <Title>Thread</Title>
+        {use(BackButton)}
+        <PaneTitle>Thread</PaneTitle>
         <Text c="dimmed" flex={1} truncate>
           <ChannelLabel id={channel.id} />
         </Text>
         {hasReplies && <FollowButton channel={channel.id} thread={thread} />}
-        <IconButton icon={X} label="Close thread" onClick={() => navigate(channelPath(channel.id))} />
+        <IconButton icon={X} label="Close thread" onClick={() => showScope(channel.id)} />
       </header>
       <Boundary>
         <MessageList channel={channel} thread={thread} target={message} onReplies={setHasReplies} />

@@ -1,12 +1,12 @@
 import { ActionIcon, Button, Checkbox, CloseButton, Group, Text, TextInput } from "@mantine/core";
 import { SendHorizontal } from "lucide-react";
 import { type KeyboardEvent, useRef, useState } from "react";
-import { navigate } from "wouter/use-hash-location";
 import { Kind } from "../relay/events";
 import { withAttachmentLinks } from "../relay/media";
 import { isOnline, publish } from "../relay/socket";
 import { useSources } from "../state/cards";
-import { type Channel, channelPath, ensureJoined } from "../state/channels";
+import { type Channel, ensureJoined } from "../state/channels";
+import { showScope } from "../state/links";
 import { typingTimeoutMs, useFeed } from "../state/messages";
 import { sendMessage } from "../state/outbox";
 import { markedName, useProfiles } from "../state/people";
@@ -102,7 +102,7 @@ export function Composer({ channel, thread }: ComposerProps) {
   };
 
   const handleKey = (event: KeyboardEvent) => {
-    if (event.key === "Escape" && thread) navigate(channelPath(channel.id));
+    if (event.key === "Escape" && thread) showScope(channel.id);
     if (event.key !== "ArrowUp" || event.altKey || draft.text || draft.quote) return;
     event.preventDefault();
     editLastMessage(event.currentTarget.closest("section"));

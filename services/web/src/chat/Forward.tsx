@@ -1,7 +1,7 @@
 import { Stack, Text } from "@mantine/core";
 import { modals } from "@mantine/modals";
-import { navigate } from "wouter/use-hash-location";
-import { channelPath, openConversation } from "../state/channels";
+import { openConversation } from "../state/channels";
+import { showScope } from "../state/links";
 import { showError } from "../ui/actions";
 import { Boundary } from "../ui/Boundary";
 import { type Recipient, Switcher } from "../workspace/Switcher";
@@ -12,7 +12,7 @@ import { updateDraft } from "./useDraft";
 async function forward(message: string, { id, person }: Recipient): Promise<string> {
   const channel = id === person ? await openConversation([person]) : id;
   updateDraft(channel, () => ({ quote: message }));
-  navigate(channelPath(channel));
+  showScope(channel);
   return channel;
 }
 

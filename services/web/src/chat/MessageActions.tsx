@@ -18,15 +18,14 @@ import {
   Trash2,
 } from "lucide-react";
 import { useState } from "react";
-import { navigate } from "wouter/use-hash-location";
 import { type Event, Kind, tagValue } from "../relay/events";
 import { relayUrl } from "../relay/http";
 import { currentVersion } from "../relay/media";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { openReminder, saveForLater } from "../saved";
-import { type Channel, channelPath, hasJoined, useManages } from "../state/channels";
-import { messagePath } from "../state/links";
+import { type Channel, hasJoined, useManages } from "../state/channels";
+import { messagePath, showScope } from "../state/links";
 import { feedOf, useAnnotations } from "../state/messages";
 import { draftFor } from "../state/saved";
 import { threadRoot } from "../state/threads";
@@ -147,7 +146,7 @@ function useActions({ message, channel, inThread }: ActionsProps) {
   const pin = usePinAction(channel, message.id);
   const root = threadRoot(message) ?? message.id;
   const openThread = () => {
-    navigate(channelPath(channel.id, root));
+    showScope(channel.id, root);
     focusDraft(root);
   };
   const quote = () => {

@@ -115,8 +115,7 @@ export function Alerts() {
   const isReminded = useDueCount() > 0;
   const attention = useAttentionScopes((scopes) => {
     const count = total(scopes, badgeCountIn);
-    const isListed = (id: string) =>
-      joinedChannels().some((channel) => channel.id === id && !channel.archived);
+    const isListed = (id: string) => joinedChannels().some((channel) => channel.id === id);
     const urgent = count > 0 || isReminded;
     return {
       count,

@@ -1,28 +1,34 @@
+import "./inbox.css";
 import { Anchor, Button, Group, Stack, Text } from "@mantine/core";
-import { Bell, Check, InboxIcon } from "lucide-react";
+import { ArrowLeft, Bell, Check, InboxIcon } from "lucide-react";
 import { type PropsWithChildren, useEffect } from "react";
 import useSWR from "swr";
-import { Link } from "wouter";
+import { Link, Router, type RouterOptions, useRoute } from "wouter";
+import { navigate } from "wouter/use-hash-location";
 import { ApprovalCard } from "../chat/Approval";
 import { ChannelLabel } from "../chat/ChannelLabel";
+import { ChannelView } from "../chat/ChannelView";
 import { MessageBody } from "../chat/Message";
 import { CallSummary } from "../chat/Notices";
 import { openNotificationSettings } from "../notifications";
 import { permission } from "../notifications/push";
 import { type Event, Kind, tagValue } from "../relay/events";
 import { attentionIn, isConversation, useAttentionScopes } from "../state/attention";
-import { channelPath } from "../state/channels";
-import { contextPath } from "../state/links";
+import { channelPath, isUnavailable, joinedChannels, onChannels } from "../state/channels";
+import { besideInbox, channelRoute, contextPath } from "../state/links";
 import { onChannelEvent } from "../state/messages";
+import { levelOf } from "../state/mute";
 import { useOutbox } from "../state/outbox";
 import type { Unread } from "../state/readState";
 import { deletedBy } from "../state/timeline";
 import { markAllRead, useFollowedThreads, useUnreadLoaded } from "../state/unread";
 import { IconButton } from "../ui/actions";
+import { Boundary } from "../ui/Boundary";
 import { formatCount } from "../ui/format";
-import { Page } from "../ui/layout";
+import { BackButton, Page } from "../ui/layout";
 import { Person } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
+import { UnreadChannels } from "./Channels";
 import { fetchItems, type Items } from "./items";
 import { Byline, LinkedCard, Section } from "./parts";
 import Unsent from "./Unsent";
@@ -42,30 +48,68 @@ const outcomeKinds: number[] = [
 interface Lists {
   conversations: Unread[];
   threads: Unread[];
+  /** The joined channels that are unread and not muted. */
+  channels: Unread[];
   /** The roots of the followed threads that are not in threads. */
   followed: string[];
   /** The IDs of the unread mentions outside those conversations. */
   unread: string[];
 }
 
+const isEdit = (id: string, items?: Items) =>
+  [...(items?.edits.values() ?? [])].some((edit) => edit.id === id);
+
 function useLists(): Lists {
-  const scopes = useAttentionScopes((scopes) => scopes.filter((scope) => attentionIn(scope) > 0));
-  const conversations = scopes
-    .filter(({ channel, thread }) => !thread && isConversation(channel))
-    .slice(0, maxListed);
+  const scopes = useAttentionScopes((scopes) =>
+    scopes.filter((scope) => attentionIn(scope) > 0 || levelOf(scope.channel) !== "none"),
+  );
+  const types = new Map(joinedChannels().map(({ id, type }) => [id, type]));
+  const joined = scopes.filter(({ channel, thread }) => !thread && types.has(channel));
+  const conversations = joined.filter(({ channel }) => types.get(channel) === "direct").slice(0, maxListed);
+  const channels = joined.filter(
+    ({ channel }) => types.get(channel) !== "direct" && levelOf(channel) !== "none",
+  );
   const threads = scopes.filter(({ thread }) => thread).slice(0, maxListed);
   const followed = useFollowedThreads().filter((root) => !threads.some(({ thread }) => thread === root));
   const unread = scopes.flatMap((scope) => (conversations.includes(scope) ? [] : scope.mentionIds));
   return {
     conversations,
     threads,
+    channels,
     followed: followed.slice(0, maxListed),
     unread: unread.slice(0, maxUnreadMentions),
   };
 }
 
-/** Lists what needs the user's attention, and their recent mentions and followed threads. */
+const openBeside: RouterOptions["aroundNav"] = (go, path, options) => go(besideInbox(path), options);
+
+const back = <IconButton icon={ArrowLeft} label="Back to Inbox" onClick={() => navigate("/inbox")} />;
+
+/** The list of what is new. Its links to channels and threads open beside it. */
 export default function Inbox() {
+  const [, open] = useRoute<{ id: string; thread?: string; message?: string }>(channelRoute);
+  return (
+    <Router aroundNav={openBeside}>
+      <div className="inbox">
+        <section className="pane inbox-list">
+          <List />
+        </section>
+        {open && (
+          <div key={open.id} className="pane">
+            <BackButton value={back}>
+              <Boundary>
+                <ChannelView id={open.id} thread={open.thread} message={open.message} />
+              </Boundary>
+            </BackButton>
+          </div>
+        )}
+      </div>
+    </Router>
+  );
+}
+
+/** Lists what needs the user's attention, their unread channels, recent mentions and followed threads. */
+function List() {
   const lists = useLists();
   const ids = [
     ...lists.unread,
@@ -78,12 +122,22 @@ export default function Inbox() {
     revalidateOnFocus: false,
     compare: Object.is, // the default takes all maps for equal
   });
-  const { data, mutate } = result;
+  const { data, isValidating, mutate } = result;
   useEffect(
     () =>
       onChannelEvent((event) => {
         const targets = event.kind === Kind.MessageEdit ? [tagValue(event, "e")] : deletedBy(event);
-        if (outcomeKinds.includes(event.kind) || targets.some((id) => data?.messages.has(id))) void mutate();
+        // A response that is on its way can hold any message.
+        const isListed = (id: string) => isValidating || data?.messages.has(id) || isEdit(id, data);
+        if (outcomeKinds.includes(event.kind) || targets.some(isListed)) void mutate();
+      }),
+    [data, isValidating, mutate],
+  );
+  useEffect(
+    () =>
+      onChannels(() => {
+        const messages = [...(data?.messages.values() ?? [])];
+        if (messages.some((message) => isUnavailable(tagValue(message, "h")))) void mutate();
       }),
     [data, mutate],
   );
@@ -100,24 +154,31 @@ export default function Inbox() {
   );
 }
 
-function Sections({ items, conversations, threads, followed, unread }: Lists & { items: Items }) {
+function Sections({ items, conversations, threads, channels, followed, unread }: Lists & { items: Items }) {
   const hasUnsent = useOutbox(({ entries }) => entries.length > 0);
   const isNew = ({ id }: Event) => unread.includes(id);
   const listed = (message: Event) => !items.approvals.includes(message);
-  const fresh = [...items.messages.values()].filter(isNew).filter(listed);
+  const hasNoCard = ({ id }: Event) => !threads.some(({ last }) => last === id);
+  const mentions = [...items.messages.values()].filter(isNew).filter(listed).filter(hasNoCard);
   const earlier = items.mentions.filter(
-    (message) => !isNew(message) && !isConversation(tagValue(message, "h")),
+    (message) => !isNew(message) && !isConversation(tagValue(message, "h")) && hasNoCard(message),
   );
-  const inThreadCards = threads.map(({ last }) => last);
-  const mentions = [...fresh, ...earlier].filter(({ id }) => !inThreadCards.includes(id));
+  const mentionCard = (message: Event) => (
+    <Card key={message.id} message={message} to={contextPath(message)} isNew={isNew(message)}>
+      <Excerpt message={message} items={items} />
+    </Card>
+  );
   const roots = followed.flatMap((root) => items.messages.get(root) ?? []);
   if (
     !hasUnsent &&
-    [items.approvals, conversations, threads, mentions, roots].every(({ length }) => length === 0)
+    [items.approvals, conversations, threads, mentions, channels, earlier, roots].every(
+      ({ length }) => length === 0,
+    )
   ) {
     return (
       <Empty icon={InboxIcon} title="You are all caught up">
-        Direct messages, missed calls, mentions, replies in your threads and approval requests appear here.
+        Direct messages, missed calls, mentions, replies in your threads, approval requests and unread
+        channels appear here.
       </Empty>
     );
   }
@@ -140,13 +201,9 @@ function Sections({ items, conversations, threads, followed, unread }: Lists & {
           <ThreadCard key={scope.thread} scope={scope} items={items} />
         ))}
       </Section>
-      <Section title="Mentions">
-        {mentions.map((message) => (
-          <Card key={message.id} message={message} to={contextPath(message)} isNew={isNew(message)}>
-            <Excerpt message={message} items={items} />
-          </Card>
-        ))}
-      </Section>
+      <Section title="Mentions">{mentions.map(mentionCard)}</Section>
+      <UnreadChannels scopes={channels} />
+      <Section title="Earlier mentions">{earlier.map(mentionCard)}</Section>
       <Section title="Followed threads">
         {roots.map((root) => (
           <Card key={root.id} message={root} to={channelPath(tagValue(root, "h"), root.id)} isNew={false}>

@@ -1,26 +1,45 @@
 import { Group, Stack, Text } from "@mantine/core";
-import type { MouseEvent, PropsWithChildren, ReactNode } from "react";
-import { navigate } from "wouter/use-hash-location";
+import type { MouseEvent, PropsWithChildren, ReactNode, Ref } from "react";
+import { useLocation } from "wouter";
 import { useChannelLabel } from "../chat/ChannelLabel";
 import { type Event, tagValue } from "../relay/events";
+import { besideInbox } from "../state/links";
 import { useProfile } from "../state/people";
 import { formatRecent } from "../ui/format";
 import { Heading } from "../ui/layout";
 import { Author } from "../ui/people";
 
+interface SectionProps {
+  title: string;
+  /** A button beside the title. */
+  action?: ReactNode;
+  children: ReactNode[];
+}
+
 /** A titled list of cards. It is omitted if it has none. */
-export function Section({ title, children }: { title: string; children: ReactNode[] }) {
+export function Section({ title, action, children }: SectionProps) {
   if (children.length === 0) return null;
   return (
     <Stack component="section" aria-label={title} gap="xs">
-      <Heading>{title}</Heading>
+      <Group justify="space-between">
+        <Heading>{title}</Heading>
+        {action}
+      </Group>
       {children}
     </Stack>
   );
 }
 
+interface CardProps extends PropsWithChildren {
+  to?: string;
+  /** The name for screen readers. */
+  label?: string;
+  ref?: Ref<HTMLElement>;
+}
+
 /** A card that leads to a path when its text is clicked. For the keyboard, it must also contain a link there. */
-export function LinkedCard({ to, children }: PropsWithChildren<{ to?: string }>) {
+export function LinkedCard({ to, label, ref, children }: CardProps) {
+  const [path, navigate] = useLocation();
   const open = ({ target, currentTarget }: MouseEvent) => {
     const element = target as Element;
     const isControl = element.closest("a, button, input, textarea, label, summary, audio, video, pre");
@@ -29,7 +48,13 @@ export function LinkedCard({ to, children }: PropsWithChildren<{ to?: string }>)
   };
   return (
     // biome-ignore lint/a11y/useKeyWithClickEvents: the card's link serves the keyboard
-    <article className="card" onClick={open}>
+    <article
+      ref={ref}
+      className="card"
+      aria-label={label}
+      data-current={to && besideInbox(to) === path}
+      onClick={open}
+    >
       {children}
     </article>
   );

@@ -38,8 +38,5 @@ export function useAttentionScopes<T>(select: (scopes: Unread[]) => T): T {
   return useUnreadScopes(select);
 }
 
-/** Returns the number on the badge of one channel, or of the inbox. */
-export const useAttentionCount = (channel?: string) =>
-  useAttentionScopes((scopes) =>
-    total(scopes, (scope) => (channel && scope.channel !== channel ? 0 : badgeCountIn(scope))),
-  );
+/** Returns the number on the badge of the inbox. */
+export const useAttentionCount = () => useAttentionScopes((scopes) => total(scopes, badgeCountIn));

@@ -1,11 +1,12 @@
-// Per-channel settings that follow the user between devices, in the format that Buzz uses: one NIP-78
-// event per setting, encrypted to its author. Each entry has its own time, so concurrent changes merge.
+// Per-channel settings that follow the user between devices, in the format that Buzz uses: one
+// PrivateDocument per setting. Each entry of a flag has its own time, so concurrent changes merge.
 
 import type { Filter } from "nostr-tools/filter";
 import { create } from "zustand";
-import { type Event, Kind, now, parseObject, tagValue } from "../relay/events";
+import { type Event, Kind, now, tagValue } from "../relay/events";
 import { cipherForSelf, me } from "../relay/session";
 import { publish, queryStored } from "../relay/socket";
+import { type Format, isFirstVersion, isObject, type Payload, PrivateDocument } from "./privateDocument";
 
 const maxEntries = 500;
 
@@ -22,11 +23,11 @@ export function mergeEntries(a: Entries, b: Entries): Entries {
   return Object.fromEntries([...new Map(valid.sort(byTime))].sort(byTime).slice(-maxEntries));
 }
 
-/** The functions that apply an event, by its d tag. */
-const receivers = new Map<string, (event: Event) => Promise<void>>();
+/** The documents by their d tag. */
+const documents = new Map<string, { receive(event: Event): Promise<void> }>();
 
 /** Returns the filter for the events of the given settings, or of all of them. */
-export const flagsFilter = (addresses = [...receivers.keys()]): Filter => ({
+export const flagsFilter = (addresses = [...documents.keys()]): Filter => ({
   kinds: [Kind.ReadState],
   authors: [me()],
   "#d": addresses,
@@ -34,37 +35,40 @@ export const flagsFilter = (addresses = [...receivers.keys()]): Filter => ({
 
 /** Applies an event that matches flagsFilter. */
 export const receiveFlags = (event: Event) =>
-  receivers.get(tagValue(event, "d"))?.(event).catch(console.warn);
+  documents.get(tagValue(event, "d"))?.receive(event).catch(console.warn);
+
+/** Connects the document with a d tag to the relay. Call it before syncChannels. */
+export function syncedDocument<T extends Payload>(
+  address: string,
+  format: Format<T>,
+  show: (payload: Payload) => void,
+) {
+  const document = new PrivateDocument(format, {
+    read: async () => (await queryStored(flagsFilter([address])))[0],
+    cipher: cipherForSelf,
+    publish: (tags, content, createdAt) =>
+      publish(Kind.ReadState, [["d", address], ["t", address], ...tags], content, createdAt),
+    show,
+  });
+  documents.set(address, document);
+  return document;
+}
+
+type Flags = { version: 1; channels: Entries };
+
+const flagsFormat: Format<Flags> = {
+  empty: { version: 1, channels: {} },
+  accepts: (payload): payload is Flags => isFirstVersion(payload, "channels") && isObject(payload.channels),
+};
 
 /** Defines a setting by its event's d tag and its entries' field. Call it before syncChannels. */
 export function channelFlag(address: string, field: string) {
   const useEntries = create<Entries>(() => ({}));
-  const merge = (entries: Entries) => useEntries.setState((current) => mergeEntries(current, entries), true);
-  const apply = async (event: Event) =>
-    merge(parseObject<{ channels: Entries }>(await cipherForSelf("decrypt", event.content)).channels ?? {});
-  receivers.set(address, apply);
-
-  const save = async (channel: string, on: boolean) => {
-    const [previous] = await queryStored(flagsFilter([address]));
-    if (previous) await apply(previous);
-    const entries = useEntries.getState();
-    const change = {
-      [channel]: { [field]: on, updatedAt: Math.max(now(), (entries[channel]?.updatedAt ?? 0) + 1) },
-    };
-    const text = JSON.stringify({ version: 1, channels: mergeEntries(entries, change) });
-    const tags = [
-      ["d", address],
-      ["t", address],
-    ];
-    await publish(
-      Kind.ReadState,
-      tags,
-      await cipherForSelf("encrypt", text),
-      Math.max(now(), (previous?.created_at ?? 0) + 1),
-    );
-    merge(change);
-  };
-  let lastSave: Promise<void> | undefined;
+  const document = syncedDocument(address, flagsFormat, ({ channels }) => {
+    const before = useEntries.getState();
+    const after = mergeEntries(before, isObject(channels) ? (channels as Entries) : {});
+    if (JSON.stringify(after) !== JSON.stringify(before)) useEntries.setState(after, true);
+  });
 
   const get = (channel: string) => useEntries.getState()[channel]?.[field] === true;
   return {
@@ -75,10 +79,13 @@ export function channelFlag(address: string, field: string) {
     useChanges: () => useEntries(),
     /** Calls listener after any change, and returns a function that stops that. */
     subscribe: (listener: () => void) => useEntries.subscribe(listener),
-    /** Saves run one after another, because each replaces the previous event. */
     set(channel: string, on: boolean): Promise<void> {
-      lastSave = Promise.allSettled([lastSave]).then(() => save(channel, on));
-      return lastSave;
+      let updatedAt: number | undefined; // a repeated change keeps its time
+      return document.change(({ channels }) => {
+        const entries = mergeEntries(useEntries.getState(), channels);
+        updatedAt ??= Math.max(now(), (entries[channel]?.updatedAt ?? 0) + 1);
+        return { version: 1, channels: mergeEntries(entries, { [channel]: { [field]: on, updatedAt } }) };
+      });
     },
   };
 }

@@ -59,6 +59,8 @@ const useFeeds = create(() => new Map<string, Feed>());
 const histories = new Set<History>();
 /** The histories that are off screen, oldest first. */
 const cached = new Set<History>();
+/** The histories that hold only the latest few messages of their channel. */
+const previews = new WeakSet<History>();
 const eventListeners = new Set<(event: Event) => void>();
 const catchUpListeners = new Set<(isFirst: boolean) => void>();
 const watched = new Set<string>();
@@ -109,6 +111,13 @@ export function attach(history: History) {
   };
 }
 
+/** Like attach, for a channel's preview. The returned function discards it. */
+export function attachPreview(history: History) {
+  histories.add(history);
+  previews.add(history);
+  return () => drop(history);
+}
+
 /** Has the histories on screen fetched again. A cached one is invalidated when it is opened. */
 export function invalidateHistories() {
   for (const history of [...histories].filter((history) => !cached.has(history))) {
@@ -124,7 +133,8 @@ export function forgetHistories(matches: (channel: string) => boolean) {
 
 /** Returns the rows that are loaded for a channel or thread on screen, in arrival order. */
 export const loadedRows = (channel: string, thread?: string) =>
-  historiesOf(channel).find(({ scope }) => scope.thread === thread)?.rows ?? [];
+  historiesOf(channel).find((history) => history.scope.thread === thread && !previews.has(history))?.rows ??
+  [];
 
 /** Keeps showing a message that the relay has accepted, until it is delivered. */
 export function acknowledge(event: Event) {

@@ -10,15 +10,19 @@ import { backoffMs } from "../relay/retry";
 import { me } from "../relay/session";
 import { fetchHistory } from "./activity";
 import { type Anchor, History, type Page, pageSize } from "./history";
-import { attach, cachedHistory, feedOf, updateTimeline, useFeed } from "./messages";
+import { attach, attachPreview, cachedHistory, feedOf, updateTimeline, useFeed } from "./messages";
 import { useOutbox } from "./outbox";
 import { lookUp, lookUpAgain } from "./people";
+import { mayRefresh } from "./refresh";
 import { parentOf, rememberRoot } from "./threads";
 import { applyPage, isRowOf, maxHuddleSeconds, placeholder, rowKinds, type Scope } from "./timeline";
 import { unreadIn, useUnreadLoaded, whenUnreadLoaded } from "./unread";
 
 /** How far the clock of a huddle's starter can be ahead of the relay's. */
 const maxSkewSeconds = 900;
+
+/** The size of a preview's page. It has room for edits and the user's own messages, which are not shown. */
+const previewSize = 15;
 
 /** Returns a filter for the events that follow some rows in their channels. */
 const following = (rows: Event[]) => ({
@@ -59,11 +63,11 @@ export async function fetchRoot(channel: string, reply: string): Promise<string 
   return threads.find(({ root }) => root !== reply)?.root;
 }
 
-async function fetchPage({ channel, thread }: Scope, anchor: Anchor): Promise<Page> {
+async function fetchPage({ channel, thread }: Scope, anchor: Anchor, send = fetchHistory): Promise<Page> {
   const kinds = thread ? rowKinds : topLevelKinds;
   const request = { channel, thread, kinds, limit: pageSize, ...anchor };
   const before = feedOf(channel).timeline;
-  const { messages, placeholders, threads, related, has_older, has_newer } = await fetchHistory(request);
+  const { messages, placeholders, threads, related, has_older, has_newer } = await send(request);
   for (const { pubkey } of messages) lookUp(pubkey); // in one request, instead of one for each screenful
   const edits = messages.filter(({ kind }) => kind === Kind.MessageEdit);
   const events = [...related, ...(await fetchOutcomes(messages)), ...edits];
@@ -76,14 +80,60 @@ async function fetchPage({ channel, thread }: Scope, anchor: Anchor): Promise<Pa
   return { entries, root, hasOlder: has_older, hasNewer: has_newer };
 }
 
-function createHistory(scope: Scope) {
+/** Returns a channel's newest messages as if they were all. System messages would crowd them out. */
+async function fetchPreview(scope: Scope): Promise<Page> {
+  const page = await fetchPage(scope, {}, ({ channel }) =>
+    api("POST /api/history", {
+      body: { channel, kinds: [...rowKinds, Kind.MessageEdit], limit: previewSize },
+    }),
+  );
+  return { ...page, hasOlder: false };
+}
+
+function createHistory(scope: Scope, fetch = fetchPage) {
   return new History(scope, {
-    fetchPage: (anchor) => fetchPage(scope, anchor),
+    fetchPage: (anchor) => fetch(scope, anchor),
     hasReplies: (id) => Boolean(feedOf(scope.channel).timeline.threads.get(id)?.replies),
     onVanished: (entries) => {
       for (const { pubkey } of entries) lookUpAgain(pubkey); // the author may have been erased
     },
   });
+}
+
+/** Repeats a history's request after a transient error, while the tab is visible. */
+function useRetry(history: History, error: unknown) {
+  const failures = useRef(0);
+  const visibility = useDocumentVisibility();
+  useEffect(() => {
+    failures.current = error ? failures.current + 1 : 0;
+    if (!error || !isTransient(error) || visibility === "hidden") return;
+    const timer = setTimeout(history.retry, backoffMs(failures.current, error));
+    return () => clearTimeout(timer);
+  }, [history, error, visibility]);
+}
+
+/**
+ * Returns the newest rows of a watched channel, once they have loaded. It fetches only while onScreen is
+ * set, and follows live events from its first request on.
+ */
+export function usePreview(channel: string, onScreen: boolean) {
+  const subscribed = useFeed(channel, (feed) => feed.subscribed);
+  const history = useMemo(() => createHistory({ channel }, fetchPreview), [channel, subscribed]);
+  const state = useStore(history.store);
+  const [shown, setShown] = useState<History>();
+  if (onScreen && subscribed && shown !== history) setShown(history);
+  useEffect(() => {
+    if (shown !== history) return;
+    const detach = attachPreview(history);
+    void history.open();
+    return detach;
+  }, [history, shown]);
+  useEffect(() => {
+    history.trim(state.rows.at(-1)?.id ?? "");
+    if (onScreen && mayRefresh()) void history.check([]);
+  }, [history, state, onScreen]);
+  useRetry(history, onScreen && state.error);
+  return { rows: state.opening && state.rows, error: state.error };
 }
 
 /**
@@ -114,15 +164,7 @@ export function useHistory(channel: string, thread?: string, target?: string) {
     else void (isFirst ? history.reopen(row()) : history.open(row()));
     setPositioned(history);
   }, [history, subscribed, unreadLoaded, target]);
-  const failures = useRef(0);
-  const { error } = state;
-  const visibility = useDocumentVisibility();
-  useEffect(() => {
-    failures.current = error ? failures.current + 1 : 0;
-    if (!error || !isTransient(error) || visibility === "hidden") return;
-    const timer = setTimeout(history.retry, backoffMs(failures.current, error));
-    return () => clearTimeout(timer);
-  }, [history, error, visibility]);
+  useRetry(history, state.error);
   useEffect(() => {
     if (!state.error && state.rows.length === 0)
       void (state.hasOlder ? history.loadOlder() : history.loadNewer());

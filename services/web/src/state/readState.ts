@@ -168,16 +168,20 @@ export class ReadState {
     this.refresh(marks.map(({ channel }) => channel));
   }
 
-  /** Saves a mark. The counts of a partly read scope change only when the relay has answered. */
-  mark(mark: Mark) {
+  /** Saves marks. The counts of a partly read scope change only when the relay has answered. */
+  mark(...marks: Mark[]) {
+    for (const mark of marks) this.#enqueue(mark);
+    this.#publish();
+    void this.#run();
+  }
+
+  #enqueue(mark: Mark) {
     const previous = this.#marks.findLastIndex((other) => scopeKey(other) === scopeKey(mark));
     const onlyReads = (other?: Mark) => !other?.unread && other?.follow === undefined;
     const replaceable = previous >= this.#sending && onlyReads(mark) && onlyReads(this.#marks[previous]);
     this.#applyFollow(mark);
     if (replaceable) this.#marks[previous] = mark;
     else this.#marks.push(mark);
-    this.#publish();
-    void this.#run();
   }
 
   /** Reloads the counts of the channels, or of all channels. */

@@ -1,16 +1,14 @@
 // Statuses (NIP-38), as Buzz writes them. people.ts loads them with the profiles that a screen asks for.
 
-import { useEffect, useReducer } from "react";
 import { create } from "zustand";
 import { type Event, Kind, now, oldestFirst, tagValue } from "../relay/events";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { type CustomEmoji, emojiIn, loadEmojiTags } from "./customEmoji";
+import { useIsAhead } from "./deadline";
 
 const address = "general";
 export const maxStatusLength = 100;
-/** A timer cannot wait for much longer. */
-const maxTimerSeconds = 24 * 86_400;
 
 export interface UserStatus {
   text: string;
@@ -43,13 +41,8 @@ export function useStatus(pubkey: string): UserStatus | undefined {
   const event = useEvents((events) => events[pubkey]);
   const expiration = (event && Number(tagValue(event, "expiration"))) || 0;
   const until = expiration < 1e11 ? expiration : 0; // a Date cannot hold every time that the relay accepts
-  const [, render] = useReducer((count) => count + 1, 0);
-  useEffect(() => {
-    if (until <= now()) return;
-    const timer = setTimeout(render, 1000 * Math.min(until - now(), maxTimerSeconds));
-    return () => clearTimeout(timer);
-  });
-  if (!event || (until > 0 && until <= now())) return undefined;
+  const isAhead = useIsAhead(until);
+  if (!event || (until > 0 && !isAhead)) return undefined;
   const text = event.content.trim().slice(0, maxStatusLength);
   const emoji = tagValue(event, "emoji");
   return text || emoji ? { text, emoji, until, custom: emojiIn(event)[0] } : undefined;

@@ -67,16 +67,6 @@ export function total(scopes: Unread[], count: (scope: Unread) => number): numbe
   );
 }
 
-/** Returns the counts of a channel and its followed threads, each at most maxUnread. */
-export const useUnread = (channel: string) =>
-  useUnreadScopes((all) => {
-    const scopes = all.filter((scope) => scope.channel === channel);
-    return {
-      unread: total(scopes, ({ unread }) => unread),
-      mentions: total(scopes, ({ mentions }) => mentions),
-    };
-  });
-
 /** Records that the user has seen a scope up to a message. */
 export function markSeen(scope: Scope, message: string) {
   if (!held.has(scopeKey(scope))) readState.mark({ ...scope, message });
@@ -87,6 +77,12 @@ export function markAllRead({ channel, thread }: Scope) {
   const message = unreadIn({ channel, thread })?.last;
   release({ channel, thread });
   if (message) readState.mark({ channel, thread, message });
+}
+
+/** Saves marks together, also in scopes that the user has marked as unread. */
+export function saveMarks(marks: Mark[]) {
+  marks.forEach(release);
+  readState.mark(...marks);
 }
 
 /** Marks a message and all later ones as unread. markSeen then has no effect until release. */

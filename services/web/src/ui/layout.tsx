@@ -132,26 +132,39 @@ interface HeaderProps {
   actions?: ReactNode;
 }
 
+/** Set in a pane that is open beside another screen. It holds the button that leads back there. */
+export const BackButton = createContext<ReactNode>(null);
+
+/** The heading of a second pane. In a narrow window, that pane hides the first one and its heading. */
+export function PaneTitle({ children }: PropsWithChildren) {
+  const isAlone = useMediaQuery("(width < 68em)", undefined, { getInitialValueInEffect: false });
+  return isAlone ? <h1>{children}</h1> : <h2>{children}</h2>;
+}
+
 export function Header({ title, icon, subtitle, actions }: HeaderProps) {
   const setDrawer = use(SetDrawer);
   const attention = useAttention();
-  useDocumentTitle(`${titlePrefix(attention)}${title} · Apiary`);
+  const back = use(BackButton);
+  const Name = back ? PaneTitle : "h1";
+  useDocumentTitle(back ? "" : `${titlePrefix(attention)}${title} · Apiary`); // "" keeps the title
   return (
     <header className="pane-header">
-      <Burger
-        hiddenFrom="sm"
-        size="sm"
-        className="burger"
-        data-unread={attention.unread}
-        data-urgent={attention.urgent}
-        aria-label={attention.unread ? "Open navigation, unread messages" : "Open navigation"}
-        onClick={() => setDrawer("open")}
-      />
+      {back ?? (
+        <Burger
+          hiddenFrom="sm"
+          size="sm"
+          className="burger"
+          data-unread={attention.unread}
+          data-urgent={attention.urgent}
+          aria-label={attention.unread ? "Open navigation, unread messages" : "Open navigation"}
+          onClick={() => setDrawer("open")}
+        />
+      )}
       {icon}
       <div className="pane-title">
-        <h1>
+        <Name>
           <bdi>{title}</bdi>
-        </h1>
+        </Name>
         {subtitle && (
           <p title={subtitle}>
             <bdi>{subtitle}</bdi>

@@ -4,10 +4,13 @@ import { type PropsWithChildren, useEffect, useRef, useState } from "react";
 
 type Side = "above" | "below";
 
+/** The heading of a collapsed section stands for the unread rows that it hides. */
+const unreadRows = ":is(.nav-item, .nav-title):has(.unread, .nav-badge)";
+
 /** Returns the nearest unread row beyond one edge of the list. A row that needs attention comes first. */
 function unreadBeyond(list: HTMLElement, side: Side): Element | undefined {
   const view = list.getBoundingClientRect();
-  const rows = [...list.querySelectorAll(".nav-item:has(.unread, .nav-badge)")].filter((row) => {
+  const rows = [...list.querySelectorAll(unreadRows)].filter((row) => {
     const { top, height } = row.getBoundingClientRect();
     return side === "above" ? top + height / 2 < view.top : top + height / 2 > view.bottom;
   });

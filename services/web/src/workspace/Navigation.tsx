@@ -1,13 +1,14 @@
 import "./workspace.css";
-import { Box, Group, Text, UnstyledButton, VisuallyHidden } from "@mantine/core";
-import { BellOff, ChevronDown, Compass, Pencil, Plus } from "lucide-react";
+import { ActionIcon, Box, Text, UnstyledButton, VisuallyHidden } from "@mantine/core";
+import { BellOff, ChevronDown, Compass, List, ListFilter, Pencil, Plus } from "lucide-react";
 import {
-  createContext,
   type KeyboardEvent,
+  memo,
   type PropsWithChildren,
   type ReactNode,
-  use,
   useEffect,
+  useId,
+  useState,
 } from "react";
 import { AccountMenu } from "../account/AccountMenu";
 import { openEditProfile } from "../account/profile";
@@ -16,138 +17,187 @@ import { openCreateChannel, openNewConversation } from "../chat/channelDialogs";
 import { useHasDraft } from "../chat/useDraft";
 import { me } from "../relay/session";
 import { useConnection } from "../relay/socket";
-import { useAttentionCount } from "../state/attention";
+import { badgeCountIn, useAttentionScopes } from "../state/attention";
 import { type Channel, channelPath, useChannelName } from "../state/channels";
-import { useMuted } from "../state/mute";
+import { groupBy } from "../state/groupBy";
+import { levelOf, useMuted } from "../state/mute";
 import { useIsGuest } from "../state/people";
-import { useUnread } from "../state/unread";
+import { total } from "../state/unread";
 import { IconButton } from "../ui/actions";
 import { StatusMark } from "../ui/emoji";
 import { formatCount, humanize } from "../ui/format";
 import { NavBadge, NavItem, useCloseDrawer } from "../ui/layout";
 import { Avatar, Name, StandingBadge } from "../ui/people";
+import { type Row, type SidebarSection, visibleRows } from "./arrange";
+import { RowMenu, SectionMenu } from "./menus";
 import { NavList } from "./NavList";
-import { noteActivity, useCollapsed, useCurrentChannelId, useSidebar } from "./sidebar";
+import { noteActivity, useCollapsed, useCurrentChannelId, useOnlyUnread, useSidebar } from "./sidebar";
+
+/** Returns a function that gives a channel its counts, which include those of its followed threads. */
+function useRowOf(): (channel: Channel) => Row {
+  const currentId = useCurrentChannelId();
+  const byChannel = groupBy(
+    useAttentionScopes((scopes) => scopes),
+    ({ channel }) => channel,
+  );
+  return (channel) => {
+    const scopes = byChannel.get(channel.id) ?? [];
+    const attention = total(scopes, badgeCountIn);
+    const unread = levelOf(channel.id) === "none" ? attention : total(scopes, ({ unread }) => unread);
+    return { channel, current: channel.id === currentId, unread, attention };
+  };
+}
 
 export function Navigation() {
   const isGuest = useIsGuest();
-  const { starred, channels, recent, older } = useSidebar();
+  const rowOf = useRowOf();
+  const onlyUnread = useOnlyUnread(({ on }) => on);
   const closeDrawer = useCloseDrawer();
   const fromDrawer = (open: () => void) => () => {
     closeDrawer();
     open();
   };
+  const actions: Record<string, ReactNode> = {
+    Channels: !isGuest && (
+      <IconButton icon={Plus} label="New channel" onClick={fromDrawer(openCreateChannel)} />
+    ),
+    "Direct messages": !isGuest && (
+      <IconButton icon={Plus} label="New direct message" onClick={fromDrawer(openNewConversation)} />
+    ),
+  };
   return (
     <NavList>
-      {starred.length > 0 && (
-        <Section title="Starred">
-          <ChannelList channels={starred} />
+      {useSidebar().map((section) => (
+        <Section
+          key={section.key}
+          section={section}
+          rowOf={rowOf}
+          action={section.own ? <SectionMenu section={section.own} /> : actions[section.key]}
+        >
+          {section.key === "Channels" && !isGuest && (
+            <NavItem to="/browse" icon={<Compass />} label="Browse channels" quiet />
+          )}
         </Section>
+      ))}
+      {onlyUnread && (
+        <UnstyledButton className="nav-item" data-quiet onClick={() => useOnlyUnread.setState({ on: false })}>
+          <List />
+          Show all channels
+        </UnstyledButton>
       )}
-      <Section
-        title="Channels"
-        action={
-          !isGuest && <IconButton icon={Plus} label="New channel" onClick={fromDrawer(openCreateChannel)} />
-        }
-      >
-        <ChannelList channels={channels} />
-        {!isGuest && <NavItem to="/browse" icon={<Compass />} label="Browse channels" quiet />}
-      </Section>
-      <Section
-        title="Direct messages"
-        action={
-          !isGuest && (
-            <IconButton icon={Plus} label="New direct message" onClick={fromDrawer(openNewConversation)} />
-          )
-        }
-      >
-        <ChannelList channels={recent} whileUnread={older} />
-      </Section>
     </NavList>
   );
 }
 
-/** A collapsed section lists only the open channel, and those that need attention. */
-const Collapsed = createContext(false);
+/** Switches between all channels and the unread ones. */
+export function UnreadToggle() {
+  const { on } = useOnlyUnread();
+  return (
+    <ActionIcon
+      aria-label="Show only unread"
+      title="Show only unread"
+      aria-pressed={on}
+      c={on ? "var(--warn)" : "dimmed"}
+      mr={-6}
+      onClick={() => useOnlyUnread.setState({ on: !on })}
+    >
+      <ListFilter />
+    </ActionIcon>
+  );
+}
 
-function Section({ title, action, children }: PropsWithChildren<{ title: string; action?: ReactNode }>) {
-  const collapsed = useCollapsed((sections) => Boolean(sections[title]));
+interface SectionProps extends PropsWithChildren {
+  section: SidebarSection;
+  rowOf(channel: Channel): Row;
+  action?: ReactNode;
+}
+
+/** A collapsed section lists the open channel and those that need attention, and counts the other unread ones. */
+function Section({ section, rowOf, action, children }: SectionProps) {
+  const { key, title, own } = section;
+  const collapsed = useCollapsed((sections) => Boolean(sections[key]));
+  const onlyUnread = useOnlyUnread(({ on }) => on);
+  const { rows, hiddenUnread } = visibleRows(section, rowOf, { collapsed, onlyUnread });
+  const countId = useId();
+  const isEmpty = rows.length + hiddenUnread === 0;
+  if (key === "Starred" && isEmpty && section.channels.length === 0) return null;
+  if ((key === "Starred" || own) && isEmpty && onlyUnread) return null;
   return (
     <section className="nav-section" aria-label={`${title} section`} data-collapsed={collapsed}>
-      <Group justify="space-between" pr={4} mih={28} wrap="nowrap">
+      <div className="nav-title">
         <UnstyledButton
           className="nav-heading"
           aria-expanded={!collapsed}
-          onClick={() => useCollapsed.setState({ [title]: !collapsed })}
+          aria-describedby={hiddenUnread > 0 ? countId : undefined}
+          onClick={() => useCollapsed.setState({ [key]: !collapsed })}
         >
           <ChevronDown />
-          {title}
+          <Text span inherit truncate>
+            <bdi>{title}</bdi>
+          </Text>
         </UnstyledButton>
+        {hiddenUnread > 0 && (
+          <span id={countId} className="unread">{`${formatCount(hiddenUnread)} unread`}</span>
+        )}
         {action}
-      </Group>
-      <Collapsed value={collapsed}>{children}</Collapsed>
+      </div>
+      <ChannelList rows={rows} />
+      {children}
     </section>
   );
 }
 
 function moveFocus(event: KeyboardEvent<HTMLElement>) {
   const links = [...event.currentTarget.querySelectorAll("a")];
-  const at = links.indexOf(event.target as HTMLAnchorElement);
+  const at = links.indexOf(event.target as HTMLAnchorElement); // a menu's keys also arrive here
   const next = { ArrowUp: at - 1, ArrowDown: at + 1, Home: 0, End: -1 }[event.key];
-  if (next === undefined || event.altKey) return;
+  if (at < 0 || next === undefined || event.altKey) return;
   event.preventDefault();
   links.at(next % links.length)?.focus();
 }
 
-/** A list that is one tab stop. The arrow keys move within it. */
-function ChannelList({ channels, whileUnread = [] }: { channels: Channel[]; whileUnread?: Channel[] }) {
-  const currentId = useCurrentChannelId();
-  const collapsed = use(Collapsed);
-  const tabStop = channels.find(({ id }) => id === currentId) ?? channels[0];
+/** A list in which Tab stops at one row and its menu. The arrow keys move between the rows. */
+function ChannelList({ rows }: { rows: Row[] }) {
+  const [focused, setFocused] = useState("");
+  const tabStop =
+    rows.find(({ channel }) => channel.id === focused) ?? rows.find(({ current }) => current) ?? rows[0];
   return (
     <ul className="nav-section" onKeyDown={moveFocus}>
-      {[...channels, ...whileUnread].map((channel, index) => (
-        <ChannelItem
-          key={channel.id}
-          channel={channel}
-          current={channel.id === currentId}
-          tabStop={collapsed || channel === tabStop}
-          optional={index >= channels.length}
-        />
+      {rows.map((row) => (
+        <ChannelItem key={row.channel.id} {...row} tabIndex={row === tabStop ? 0 : -1} onFocus={setFocused} />
       ))}
     </ul>
   );
 }
 
-interface ItemProps {
-  channel: Channel;
-  current: boolean;
-  tabStop: boolean;
-  /** Shows the item only while it is unread or current. */
-  optional: boolean;
+interface ItemProps extends Row {
+  tabIndex: number;
+  /** Receives the channel's ID when the row gets the focus, and "" when it loses it. */
+  onFocus(id: string): void;
 }
 
-function ChannelItem({ channel, current, tabStop, optional }: ItemProps) {
-  const counts = useUnread(channel.id);
+const ChannelItem = memo(function ChannelItem({
+  channel,
+  current,
+  unread,
+  attention,
+  tabIndex,
+  onFocus,
+}: ItemProps) {
   const muted = useMuted(channel.id);
-  const attention = useAttentionCount(channel.id);
   const hasDraft = useHasDraft(channel.id);
-  const unread = muted ? attention : counts.unread;
-  const isDirect = channel.type === "direct";
-  const active = current || unread > 0;
-  const shown = use(Collapsed) ? current || attention > 0 : active || !optional;
-  const name = useChannelName(shown ? channel : undefined);
+  const name = useChannelName(channel);
+  const isActiveConversation = channel.type === "direct" && (current || unread > 0);
   useEffect(() => {
-    if (isDirect && active) noteActivity(channel.id);
-  }, [isDirect, active, channel.id]);
-  if (!shown) return null;
+    if (isActiveConversation) noteActivity(channel.id);
+  }, [isActiveConversation, channel.id]);
   return (
-    <li>
+    <li className="nav-row" onFocus={() => onFocus(channel.id)} onBlur={() => onFocus("")}>
       <NavItem
         to={channelPath(channel.id)}
         icon={<ChannelIcon channel={channel} />}
         label={name}
-        tabIndex={tabStop ? 0 : -1}
+        tabIndex={tabIndex}
         quiet={muted}
       >
         {channel.peers.length === 1 && <StatusMark pubkey={channel.peers[0] ?? ""} />}
@@ -164,9 +214,10 @@ function ChannelItem({ channel, current, tabStop, optional }: ItemProps) {
         )}
         {channel.joined && <NavBadge count={attention} label="for you" />}
       </NavItem>
+      {channel.joined && <RowMenu channel={channel} name={name} tabIndex={tabIndex} />}
     </li>
   );
-}
+});
 
 export function UserButton() {
   const { status } = useConnection();

@@ -16,6 +16,7 @@ import { HuddleBar } from "../huddle";
 import { Alerts, queueAlert } from "../inbox/Alerts";
 import { syncNotifications } from "../notifications";
 import { NotificationOffer } from "../notifications/Offer";
+import { PauseNotice } from "../notifications/PauseNotice";
 import { freeImages } from "../relay/blobs";
 import { isClockError } from "../relay/clock";
 import { codeOf } from "../relay/errors";
@@ -44,7 +45,7 @@ import { Async, Loading } from "../ui/states";
 import { ConnectionNotice } from "./ConnectionNotice";
 import { Destinations, SearchLink } from "./Destinations";
 import { Home } from "./Home";
-import { Navigation, UserButton } from "./Navigation";
+import { Navigation, UnreadToggle, UserButton } from "./Navigation";
 import { useShortcuts } from "./shortcuts";
 import { useCurrentChannelId, useLastChannel, useSetup } from "./sidebar";
 import { watchForUpdates } from "./updates";
@@ -111,14 +112,24 @@ function Screens({ channels }: { channels: Channel[] }) {
   return (
     <Shell
       title={useCommunityName()}
-      action={<SearchLink />}
+      action={
+        <>
+          <UnreadToggle />
+          <SearchLink />
+        </>
+      }
       navigation={
         <>
           <Destinations />
           <Navigation />
         </>
       }
-      footer={<UserButton />}
+      footer={
+        <>
+          <PauseNotice />
+          <UserButton />
+        </>
+      }
       notices={
         <>
           <Boundary fallback={null}>
@@ -141,11 +152,11 @@ function Screens({ channels }: { channels: Channel[] }) {
       }
     >
       <Switch>
+        <Route path="/inbox/*?" component={Inbox} />
         <Route<{ id: string; thread?: string; message?: string }> path={channelRoute}>
           {({ id, thread, message }) => <ChannelView key={id} id={id} thread={thread} message={message} />}
         </Route>
         <Route path="/m/:id">{({ id }) => <Permalink id={id} />}</Route>
-        <Route path="/inbox" component={Inbox} />
         <Route path="/saved" component={Saved} />
         <Route path="/emoji" component={Emoji} />
         <Route path="/canvas/:id">{({ id }) => <Canvas key={id} id={id} />}</Route>

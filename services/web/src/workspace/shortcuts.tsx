@@ -8,7 +8,7 @@ import { unreadIn } from "../state/unread";
 import { openDialog } from "../ui/actions";
 import { shortcutOf } from "../ui/keys";
 import { Switcher } from "./Switcher";
-import { useCurrentChannelId, useSidebar } from "./sidebar";
+import { useCurrentChannelId, useOnlyUnread, useSidebar } from "./sidebar";
 
 /** Returns the label of the key that shortcuts use on this platform. */
 export const modifierKey = () => (/Mac|iPhone|iPad/.test(navigator.userAgent) ? "⌘" : "Ctrl");
@@ -64,12 +64,15 @@ export function openShortcuts() {
 
 /** Installs the shortcuts that work on every screen, including in text fields. */
 export function useShortcuts() {
-  const { starred, channels, recent, older } = useSidebar();
+  const sections = useSidebar();
   const currentId = useCurrentChannelId();
   const step = (offset: number, unreadOnly = false) => {
     const isActive = ({ id }: Channel) => id === currentId || unreadIn({ channel: id })?.unread;
-    const shown = [...starred, ...channels, ...recent, ...older.filter(isActive)];
-    const listed = unreadOnly ? shown.filter(isActive) : shown;
+    const shown = sections.flatMap(({ channels, occasional }) => [
+      ...channels,
+      ...occasional.filter(isActive),
+    ]);
+    const listed = unreadOnly || useOnlyUnread.getState().on ? shown.filter(isActive) : shown;
     const at = listed.findIndex(({ id }) => id === currentId);
     const next = listed.at(Math.max(-1, at + offset) % listed.length);
     if (next) navigate(channelPath(next.id));
