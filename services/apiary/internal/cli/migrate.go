@@ -31,10 +31,7 @@ type migrateUpCmd struct {
 }
 
 func (c *migrateUpCmd) Run(ctx context.Context, env command.Env) error {
-	if err := operator.CheckConnections(ctx, c.URL.Reveal(), c.Connections); err != nil {
-		return err
-	}
-	return operator.MigrateUp(ctx, c.URL.Reveal(), env)
+	return operator.MigrateUp(ctx, c.URL.Reveal(), c.Connections, env)
 }
 
 type migrateStatusCmd struct {

@@ -11,8 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 )
 
-// CheckConnections fails unless the database allows the given number of connections.
-func CheckConnections(ctx context.Context, url string, needed int) error {
+// checkConnections fails unless the database allows the given number of connections.
+func checkConnections(ctx context.Context, url string, needed int) error {
 	limit, err := postgres.ConnectionLimit(ctx, url)
 	if err != nil || needed <= limit {
 		return err
@@ -21,9 +21,14 @@ func CheckConnections(ctx context.Context, url string, needed int) error {
 		"lower --postgres.max-conns or the maximum number of replicas, or use a transaction pooler", needed, limit)
 }
 
-// MigrateUp applies pending migrations and prints their names. A refusal has the exit code
-// command.Rejected, so that the chart's Job does not try again.
-func MigrateUp(ctx context.Context, url string, env command.Env) error {
+// MigrateUp applies pending migrations and prints their names, if the database allows that many
+// connections. A refused migration has the exit code command.Rejected, so that the chart's Job does not
+// try again.
+func MigrateUp(ctx context.Context, url string, connections int, env command.Env) error {
+	awaitPostgres(ctx, url, env)
+	if err := checkConnections(ctx, url, connections); err != nil {
+		return err
+	}
 	before, err := migrate.List(ctx, url)
 	if err == nil {
 		err = migrate.Up(ctx, url)

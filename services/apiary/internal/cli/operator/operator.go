@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -19,6 +20,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	"github.com/apiary-relay/apiary/pkg/platform/serviceauth"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
@@ -27,7 +30,7 @@ import (
 const (
 	// callTimeout limits one call, including the time to connect, unless its route has a timeout.
 	callTimeout = 15 * time.Second
-	// reachTimeout is how long callWhenReachable retries, and reachInterval is its pause between attempts.
+	// reachTimeout is how long a command waits for ingest or Postgres, and reachInterval is its pause between attempts.
 	reachTimeout  = 30 * time.Second
 	reachInterval = 500 * time.Millisecond
 )
@@ -58,6 +61,27 @@ func callWhenReachable[In, Out any](
 		}
 		return out, err
 	}, backoff.WithBackOff(backoff.NewConstantBackOff(reachInterval)), backoff.WithMaxElapsedTime(reachTimeout))
+}
+
+// awaitPostgres waits while no socket to the database can be opened, for the same reason as
+// callWhenReachable. It leaves reporting errors to the caller's own connection.
+func awaitPostgres(ctx context.Context, url string, env command.Env) {
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	for attempt := 0; ctx.Err() == nil; attempt++ {
+		conn, err := postgres.Session{Name: "apiary"}.Connect(ctx, url)
+		if err == nil {
+			_ = conn.Close(ctx)
+		}
+		failure, ok := errors.AsType[*net.OpError](err)
+		if !ok || failure.Op != "dial" {
+			return
+		}
+		if attempt == 0 {
+			env.Notef("waiting for Postgres: %v", failure)
+		}
+		lifecycle.Sleep(ctx, reachInterval)
+	}
 }
 
 // actionClient implements api.Client.

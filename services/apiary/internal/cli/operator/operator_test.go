@@ -3,6 +3,8 @@ package operator
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -14,11 +16,15 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"github.com/apiary-relay/apiary/pkg/platform/config"
+	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	"github.com/apiary-relay/apiary/services/apiary/internal/backup"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli/command"
 )
 
@@ -116,6 +122,57 @@ func TestChartCommands_WaitForIngest(t *testing.T) {
 			require.ErrorContains(t, err, "cannot reach ingest")
 			require.Equal(t, command.Unavailable, command.CodeOf(err))
 			require.Equal(t, reachTimeout, time.Since(start))
+		})
+	}
+}
+
+// onWrite calls itself for each write.
+type onWrite func()
+
+func (f onWrite) Write(p []byte) (int, error) {
+	f()
+	return len(p), nil
+}
+
+func TestChartCommands_WaitForPostgres(t *testing.T) {
+	t.Parallel()
+	for name, try := range map[string]func(ctx context.Context, url string, env command.Env) error{
+		"migrate": func(ctx context.Context, url string, env command.Env) error { return MigrateUp(ctx, url, 1, env) },
+		"backup and restore": func(ctx context.Context, url string, env command.Env) error {
+			s := &storage{dir: t.TempDir(), url: config.NewSecret(url)}
+			return s.with(ctx, env, false, func(*backup.Relay) error { return nil })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server, err := pgconn.ParseConfig(pgtest.URL(t))
+			require.NoError(t, err)
+			dir, err := os.MkdirTemp("", "pg") //nolint:usetesting // a socket's path must be short
+			require.NoError(t, err)
+			t.Cleanup(func() { os.RemoveAll(dir) })
+			url := fmt.Sprintf("host=%s port=1 dbname=%s user=%s password='%s'",
+				dir, server.Database, server.User, server.Password)
+
+			synctest.Test(t, func(t *testing.T) {
+				start := time.Now()
+				err := try(t.Context(), url, command.Env{Out: io.Discard, Err: io.Discard})
+				require.ErrorIs(t, err, os.ErrNotExist)
+				require.Equal(t, reachTimeout, time.Since(start))
+			})
+
+			admit := onWrite(func() {
+				listener, err := new(net.ListenConfig).Listen(t.Context(), "unix", filepath.Join(dir, ".s.PGSQL.1"))
+				require.NoError(t, err)
+				faultproxy.Serve(t, listener, func(ctx context.Context) (net.Conn, error) {
+					network, address := pgconn.NetworkAddress(server.Host, server.Port)
+					return new(net.Dialer).DialContext(ctx, network, address)
+				})
+			})
+			require.NoError(t, try(t.Context(), url, command.Env{Out: io.Discard, Err: admit}))
+
+			var notes strings.Builder
+			err = try(t.Context(), url+" user=nobody", command.Env{Out: io.Discard, Err: &notes})
+			require.ErrorAs(t, err, new(*pgconn.PgError))
+			require.Empty(t, notes.String(), "a refused login is not retried")
 		})
 	}
 }

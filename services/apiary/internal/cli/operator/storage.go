@@ -179,6 +179,7 @@ func (s *storage) with(ctx context.Context, env command.Env, create bool, do fun
 		return do(relay)
 	}
 	if s.url.IsSet() {
+		awaitPostgres(ctx, s.url.Reveal(), env)
 		return connect(s.url.Reveal())
 	}
 	if err := serve.CheckLocalDatabase(s.dir); err != nil {
