@@ -12,6 +12,8 @@ test("people and channels beyond the first page are found", async ({ owner, newP
   }
   const zoe = await owner.addMember("Zoe Quist");
   await zoe.publish(Kind.CreateChannel, { h: "zoo", name: "zoo" });
+  await zoe.publish(Kind.CreateChannel, { h: "team", name: "zürich-équipe-produit" });
+  await zoe.publish(Kind.CreateChannel, { h: "notes", name: "platform-release-notes" });
 
   const page = await newPage();
   const requests: Record<string, unknown>[] = [];
@@ -30,6 +32,14 @@ test("people and channels beyond the first page are found", async ({ owner, newP
     await composer(page).fill("");
     await composer(page).pressSequentially("#zo");
     await expect(page.getByRole("option")).toHaveText(["zoo"]);
+    for (const [text, name] of Object.entries({
+      "@quist zo": "Zoe Quist",
+      "#notes-rel": "platform-release-notes",
+      "#equipe zur": "zürich-équipe-produit",
+    })) {
+      await composer(page).fill(text);
+      await expect(page.getByRole("option")).toHaveText([name]);
+    }
   });
 
   await test.step("in typed text", async () => {
@@ -44,6 +54,15 @@ test("people and channels beyond the first page are found", async ({ owner, newP
     await page.keyboard.press("Control+k");
     await page.getByRole("combobox", { name: "Channel or person" }).fill("zo");
     await expect(page.getByRole("option")).toHaveText([/zoo/, /Zoe Quist/]);
+    for (const [text, name] of Object.entries({
+      "notes release": /platform-release-notes/,
+      "quist zoë": /Zoe Quist/,
+      "ab 99": /Abe 99/,
+      "equipe zurich": /zürich-équipe-produit/,
+    })) {
+      await page.getByRole("combobox", { name: "Channel or person" }).fill(text);
+      await expect(page.getByRole("option")).toHaveText([name]);
+    }
     await page.keyboard.press("Escape");
   });
 
@@ -57,7 +76,7 @@ test("people and channels beyond the first page are found", async ({ owner, newP
     await expect(page.getByText("103 members")).toBeVisible();
     await button(page, "Show more").click();
     await expect(page.getByRole("row", { name: /Zoe Quist/ })).toBeVisible();
-    await field(page, "Filter by name").fill("quist");
+    await field(page, "Filter by name").fill("quist z");
     await expect(page.getByRole("row")).toHaveCount(2);
     const other = await openAs(await newPage(), zoe);
     await expect(page.getByRole("row", { name: /Online/ })).toBeVisible();

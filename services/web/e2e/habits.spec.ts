@@ -66,7 +66,7 @@ test("search finds a conversation by its person, and names what it does not know
   await expect(page.locator("a.card")).toHaveText([/private invoices/]);
   await search.fill("invoices in:genral");
   await expect(page.getByText("no channel named genral")).toBeVisible();
-  await search.fill("invoices from:Ortiz");
+  await search.fill("invoices from:Ortiz ");
   await expect(page.getByText("Nobody here is named Ortiz")).toBeVisible();
   await search.fill("invoices during:march");
   await check(page, "search-operator", "does not understand during:march");

@@ -51,17 +51,17 @@ async function startHuddle(page: Page) {
 }
 
 test("a screen that fails to load leaves the others working, and recovers", async ({ owner, newPage }) => {
-  const page = await open(await newPage(), owner, /Inbox-/);
+  const page = await open(await newPage(), owner, /Agents-/);
   await page.context().setOffline(true);
-  await link(page, "Inbox").click();
+  await openScreen(page, "Agents");
   await expect(failure(page)).toBeVisible();
   await link(page, "general").click();
   await expect(message(page, "hello")).toBeVisible();
-  await link(page, "Inbox").click();
+  await openScreen(page, "Agents");
   await expect(failure(page)).toBeVisible();
-  await page.unroute(/Inbox-/);
+  await page.unroute(/Agents-/);
   await page.context().setOffline(false);
-  await expect(heading(page)).toHaveText("Inbox");
+  await expect(heading(page)).toHaveText("Agents");
   expect(await isFirstLoad(page)).toBe(true);
 });
 
@@ -69,14 +69,14 @@ test("a huddle keeps its controls through an upgrade, and the tab reloads afterw
   owner,
   newPage,
 }) => {
-  const removed = /(Record|Inbox|People)-/;
+  const removed = /(Record|Agents|Repositories)-/;
   const page = await open(await newPage(), owner, removed);
   await startHuddle(page);
   await outdate(page);
   await button(page, "4 steps").click();
   await expect(message(page, "hello")).toContainText("This part could not be shown");
   await expect(composer(page)).toBeVisible();
-  await link(page, "Inbox").click();
+  await openScreen(page, "Agents");
   await expect(failure(page)).toBeVisible();
   await button(page, "Mute").click();
   await link(page.getByRole("navigation"), "general").click();
@@ -84,10 +84,10 @@ test("a huddle keeps its controls through an upgrade, and the tab reloads afterw
   expect(await isFirstLoad(page)).toBe(true);
 
   const reloaded = page.waitForEvent("load");
-  await openScreen(page, "People");
+  await openScreen(page, "Repositories");
   await reloaded;
   await page.unroute(removed);
-  await expect(heading(page)).toHaveText("People");
+  await expect(heading(page)).toHaveText("Repositories");
 });
 
 test("a page without the huddle's controls closes the microphone", async ({ owner, newPage }) => {
@@ -102,12 +102,12 @@ test("an idle tab loads its screens ahead, so it no longer needs the relay's scr
   newPage,
 }) => {
   const page = await newPage();
-  const preloaded = page.waitForResponse(/Inbox-/, { timeout: 120_000 });
+  const preloaded = page.waitForResponse(/Agents-/, { timeout: 120_000 });
   await open(page, owner);
   await (await preloaded).finished();
-  await page.route(/Inbox-/, (route) => route.fulfill({ status: 404 }));
-  await link(page, "Inbox").click();
-  await expect(heading(page)).toHaveText("Inbox");
+  await page.route(/Agents-/, (route) => route.fulfill({ status: 404 }));
+  await openScreen(page, "Agents");
+  await expect(heading(page)).toHaveText("Agents");
 });
 
 test("the page starts over if its first script fails to load", async ({ owner, newPage }) => {

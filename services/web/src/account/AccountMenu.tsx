@@ -21,13 +21,11 @@ import { openPairing } from "../pairing";
 import { signOut, useSession } from "../relay/session";
 import { openDialog, openForm, showError } from "../ui/actions";
 import { useCloseDrawer } from "../ui/layout";
-import { lazy } from "../ui/lazy";
 import { openKeyBackup } from "./BackupReminder";
 import { startSignIn, useSignInInfo } from "./company";
+import { DeleteAccount } from "./DeleteAccount";
 import { KeyBackup } from "./KeyBackup";
-
-const StatusForm = lazy(() => import("./StatusForm"));
-const DeleteAccount = lazy(() => import("./DeleteAccount"));
+import { StatusForm } from "./StatusForm";
 
 const openDeleteAccount = () => openDialog("Delete your account?", <DeleteAccount />);
 

@@ -17,7 +17,7 @@ async function deleteAccount(field: Fields) {
 }
 
 /** Erases the user from the community, or explains why only the operator can. */
-export default function DeleteAccount() {
+export function DeleteAccount() {
   const settings = useApi("GET /api/settings");
   const isOwner = useMyRole() === "owner";
   return (

@@ -24,7 +24,7 @@ async function save(status: UserStatus) {
 }
 
 /** Sets or clears the user's status. */
-export default function StatusForm() {
+export function StatusForm() {
   const current = useStatus(me());
   const [{ emoji, text }, setDraft] = useState({ emoji: current?.emoji ?? "", text: current?.text ?? "" });
   const [picking, setPicking] = useState(false);
@@ -66,7 +66,7 @@ export default function StatusForm() {
             maxLength={maxStatusLength}
             value={text}
             onChange={({ target }) => setDraft({ emoji, text: target.value })}
-            autoFocus
+            data-autofocus
           />
         </Group>
         {picking ? (

@@ -48,7 +48,7 @@ function useCanvas(channel: string) {
 }
 
 /** A channel's shared Markdown document (kind 40100). */
-export default function Canvas({ id }: { id: string }) {
+export function Canvas({ id }: { id: string }) {
   const channel = useChannel(id);
   const loading = useChannelLoading(id);
   if (channel) return <Document channel={channel} />;

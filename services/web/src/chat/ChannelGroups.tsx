@@ -9,7 +9,7 @@ import { Async } from "../ui/states";
 
 /** Opens the dialog in which a channel's admins link and unlink groups. */
 /** The content of the dialog that a channel's menu opens. */
-export default function ChannelGroups({ channel }: { channel: Channel }) {
+export function ChannelGroups({ channel }: { channel: Channel }) {
   const linked = useApi("GET /api/groups", { query: { channel: channel.id } });
   const all = useSWR(["GET /api/groups"], loadGroups).data;
   const change = (method: "PUT" | "DELETE", handle: string) =>

@@ -20,14 +20,14 @@ import {
   Webhook,
 } from "lucide-react";
 import { navigate } from "wouter/use-hash-location";
-import { script } from "../relay/scripts";
+import { openChannelLevel } from "../notifications/channelLevel";
 import { stars } from "../state/channelFlags";
 import { type Channel, useChannelRole } from "../state/channels";
 import { hasOtherOwner, useMembers } from "../state/members";
 import { setLevel, useMuted } from "../state/mute";
 import { isManager, useIsGuest } from "../state/people";
 import { IconButton, openDialog, showError } from "../ui/actions";
-import { lazy } from "../ui/lazy";
+import { ChannelGroups } from "./ChannelGroups";
 import { openChannelMembers } from "./ChannelMembers";
 import {
   confirmArchive,
@@ -38,10 +38,7 @@ import {
   setArchived,
 } from "./channelDialogs";
 import { openPins } from "./PinnedList";
-
-const ChannelGroups = lazy(() => import("./ChannelGroups"));
-const Webhooks = lazy(() => import("./Webhooks"));
-const loadLevel = script(() => import("../notifications/channelLevel"), "openChannelLevel");
+import { Webhooks } from "./Webhooks";
 
 /** The menu items for a member's own settings of a channel. */
 export function PersonalItems({ channel }: { channel: Channel }) {
@@ -61,10 +58,7 @@ export function PersonalItems({ channel }: { channel: Channel }) {
       >
         {muted ? "Unmute" : "Mute"}
       </Menu.Item>
-      <Menu.Item
-        leftSection={<BellRing />}
-        onClick={() => loadLevel().then(({ openChannelLevel }) => openChannelLevel(channel), showError)}
-      >
+      <Menu.Item leftSection={<BellRing />} onClick={() => openChannelLevel(channel)}>
         Notification level
       </Menu.Item>
     </>

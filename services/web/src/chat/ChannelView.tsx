@@ -12,7 +12,6 @@ import { setFollowing, useFollows } from "../state/unread";
 import { IconButton, quietButton } from "../ui/actions";
 import { Boundary } from "../ui/Boundary";
 import { BackButton, Header, PaneTitle } from "../ui/layout";
-import { lazy } from "../ui/lazy";
 import { Empty, Loading } from "../ui/states";
 import { Audience } from "./Audience";
 import { ChannelHeader } from "./ChannelHeader";
@@ -20,9 +19,8 @@ import { ChannelLabel } from "./ChannelLabel";
 import { Composer } from "./Composer";
 import { ForumTabs } from "./ForumPost";
 import { MessageList } from "./MessageList";
+import { RankedPosts } from "./RankedPosts";
 import { useTypeAnywhere } from "./useTypeAnywhere";
-
-const RankedPosts = lazy(() => import("./RankedPosts"));
 
 interface ChannelViewProps {
   id: string;

@@ -3,8 +3,7 @@ import type { LucideIcon } from "lucide-react";
 import { useState } from "react";
 import { IconButton } from "../ui/actions";
 import { middlewares } from "../ui/theme";
-import { EmojiPicker } from "./EmojiPicker";
-import type { PickerProps } from "./emoji";
+import { EmojiPicker, type PickerProps } from "./EmojiPicker";
 
 interface EmojiButtonProps extends PickerProps {
   icon: LucideIcon;

@@ -76,15 +76,7 @@ function usePosts(channel: string, pages: number, order: Order) {
 }
 
 /** A forum's newest posts, sorted by their votes or their last reply. */
-export default function RankedPosts({
-  channel,
-  order,
-  onPost,
-}: {
-  channel: Channel;
-  order: Order;
-  onPost(): void;
-}) {
+export function RankedPosts({ channel, order, onPost }: { channel: Channel; order: Order; onPost(): void }) {
   const [pages, setPages] = useState(1);
   const { result, posts } = usePosts(channel.id, pages, order);
   const since = Math.min(...posts.map(({ post }) => post.created_at));

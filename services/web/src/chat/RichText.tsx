@@ -8,7 +8,7 @@ import { type Profile, useProfiles } from "../state/people";
 import { Markdown } from "../ui/Markdown";
 import { longestFirst, type Reference, type Syntax } from "../ui/markup";
 import type { Target } from "./completion";
-import { emojiNamed, useEmoji } from "./emoji";
+import { emojiNamed } from "./emoji";
 import { groups, qualifiedMention } from "./useMentions";
 
 /** The limit applies to each type of reference in a text. */
@@ -95,12 +95,11 @@ interface RichTextProps {
 export function RichText({ text, references = [], syntax, fold, onRender }: RichTextProps) {
   const linked = useProfileLinks(text);
   const codes = codesIn(text).filter((code) => !references.some(({ source }) => source === code));
-  const emoji = useEmoji(codes.length > 0).data;
   const channels = useChannels().data ?? [];
   const implied: Reference[] = [
     ...linked,
     ...codes
-      .map((source) => ({ source, label: emojiNamed(emoji, source.slice(1, -1)), plain: true }))
+      .map((source) => ({ source, label: emojiNamed(source.slice(1, -1)), plain: true }))
       .filter(({ label }) => label),
     ...channels
       .filter(({ type }) => type !== "direct")

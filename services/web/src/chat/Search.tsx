@@ -1,7 +1,9 @@
 import { Button, Code, Group, SegmentedControl, Text, TextInput } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
+import { modals } from "@mantine/modals";
 import { NotebookText, Paperclip, SearchIcon, SearchX } from "lucide-react";
-import { useEffect, useState } from "react";
+import { useEffect, useRef, useState } from "react";
+import { flushSync } from "react-dom";
 import useSWRInfinite from "swr/infinite";
 import { Link, useLocation } from "wouter";
 import { navigate } from "wouter/use-hash-location";
@@ -11,18 +13,21 @@ import { currentVersion, nameOf } from "../relay/media";
 import type { SearchHit, SearchPage, SearchRequest } from "../relay/schema";
 import { useChannels, visibleChannels } from "../state/channels";
 import { contextPath, messagePath, searchPath } from "../state/links";
-import { useReader } from "../state/lists";
+import { readMatching, useReader } from "../state/lists";
 import { everybody, profileOf, useProfiles } from "../state/people";
 import { cardsOf, idsOf, linkedIds } from "../state/quotes";
 import { announce } from "../ui/announce";
 import { formatDateTime, formatRecent, plural } from "../ui/format";
 import { Page } from "../ui/layout";
+import { Match, matcher } from "../ui/match";
 import { Author } from "../ui/people";
 import { Async, Empty } from "../ui/states";
 import { Card } from "./Card";
 import { ChannelLabel } from "./ChannelLabel";
+import { insertText } from "./formatting";
 import { isNameOf, readOperators } from "./operators";
 import { linesOf, type Snippet, textOf, withoutLinks } from "./snippet";
+import { useOperatorSuggestions } from "./useOperatorSuggestions";
 
 const queryOf = (hash: string) => new URLSearchParams(hash.replace("#/search/", "")).get("q") ?? "";
 
@@ -38,11 +43,28 @@ const help = (
   </>
 );
 
-export default function Search() {
+const fieldId = "search";
+
+/** Shows the search with the focus in its field. If it is on screen already, typing replaces its query. */
+export function openSearch() {
+  flushSync(modals.closeAll);
+  const field = document.getElementById(fieldId);
+  if (!(field instanceof HTMLInputElement)) return navigate("/search");
+  field.focus();
+  field.select();
+}
+
+export function Search() {
+  const input = useRef<HTMLInputElement>(null);
   const [location] = useLocation();
   const [text, setText] = useState(queryOf(window.location.hash));
   const [query] = useDebouncedValue(text.trim(), 250);
   const [sort, setSort] = useState("relevance");
+  const [caret, setCaret] = useState(0);
+  const suggestions = useOperatorSuggestions(text.slice(0, caret), (operator, start) => {
+    const restOfWord = text.slice(caret).match(/^\S*\s?/)?.[0] ?? "";
+    if (input.current) insertText(input.current, `${operator} `, start, caret + restOfWord.length);
+  });
   useEffect(() => navigate(searchPath(query), { replace: true }), [query]);
   useEffect(() => {
     if (queryOf(window.location.hash) !== query) setText(queryOf(window.location.hash));
@@ -55,17 +77,29 @@ export default function Search() {
       }
     >
       <TextInput
+        ref={input}
+        id={fieldId}
         type="search"
         size="md"
         aria-label="Search messages"
         placeholder="Search messages"
         leftSection={<SearchIcon />}
         autoFocus
+        autoComplete="off"
+        aria-autocomplete="list"
+        aria-controls={suggestions.listId}
+        aria-activedescendant={suggestions.activeId}
         value={text}
-        onChange={(event) => setText(event.target.value)}
+        onChange={({ target }) => {
+          setText(target.value);
+          setCaret(target.selectionStart ?? 0);
+        }}
+        onSelect={({ currentTarget }) => setCaret(currentTarget.selectionStart ?? 0)}
+        onKeyDown={(event) => suggestions.handleKey(event) && event.preventDefault()}
       />
+      {suggestions.list}
       {query ? (
-        <Results text={query} sort={sort} />
+        <Results text={query} sort={sort} isUnfinished={Boolean(suggestions.list)} />
       ) : (
         <Empty icon={SearchIcon} title="Search every channel you can read">
           {help}
@@ -94,8 +128,8 @@ function useOperators(text: string) {
 function NoResults({ channels, authors }: { channels: string[]; authors: string[] }) {
   const { data: reason, isCurrent } = useReader(JSON.stringify([channels, authors]), async (read) => {
     for (const text of channels) {
-      const { items } = await read(visibleChannels, text);
-      if (!items.some(({ id, name }) => id === text || name.toLowerCase() === text.toLowerCase()))
+      const { items } = await readMatching(read, visibleChannels, text);
+      if (!items.some(({ id, name }) => id === text || matcher(text)(name) === Match.Whole))
         return `You can see no channel named ${text}.`;
     }
     for (const text of authors.filter((text) => !/^(me$|npub1|[0-9a-f]{64}$)|@/i.test(text))) {
@@ -111,7 +145,8 @@ function NoResults({ channels, authors }: { channels: string[]; authors: string[
   );
 }
 
-function Results({ text, sort }: { text: string; sort: string }) {
+/** While isUnfinished is true, the user is choosing a value, so the query is not criticized. */
+function Results({ text, sort, isUnfinished }: { text: string; sort: string; isUnfinished: boolean }) {
   const { query, problems, ...names } = useOperators(text);
   const result = useSWRInfinite(
     (_, previous: SearchPage | null): SearchRequest => ({
@@ -130,10 +165,10 @@ function Results({ text, sort }: { text: string; sort: string }) {
     if (count) announce(count);
   }, [count]);
   // A search that stopped at its budget has not shown that nothing matches.
-  const empty = !last?.next_cursor && problems.length === 0 && <NoResults {...names} />;
+  const empty = !last?.next_cursor && problems.length === 0 && !isUnfinished && <NoResults {...names} />;
   return (
     <>
-      {problems.length > 0 && (
+      {problems.length > 0 && !isUnfinished && (
         <Text role="status" size="sm">
           <span data-tone="warn">{problems.join(" ")}</span> {help}
         </Text>

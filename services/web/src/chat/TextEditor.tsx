@@ -8,6 +8,7 @@ import {
   type MouseEvent,
   type ReactNode,
   type RefObject,
+  useLayoutEffect,
   useState,
 } from "react";
 import type { Channel } from "../state/channels";
@@ -16,7 +17,7 @@ import { IconButton } from "../ui/actions";
 import { shortcutOf } from "../ui/keys";
 import { endsInCode, endsInCodeBlock, type Syntax } from "../ui/markup";
 import { EmojiButton } from "./EmojiButton";
-import { emojiNamed, useEmoji } from "./emoji";
+import { emojiNamed } from "./emoji";
 import { formatCode, insertText, pasteText, toggleMarker, togglePrefix } from "./formatting";
 import { breakItem, dropRepeatedMarker, type Replacement } from "./listItems";
 import { Outsider } from "./Outsider";
@@ -108,8 +109,13 @@ export function TextEditor(props: TextEditorProps) {
   const [caret, setCaret] = useState(0); // 0 without the focus
   const [previewing, setPreviewing] = useState(false);
   const [formatting, setFormatting] = useState(false); // only a narrow screen hides the buttons
-  const emoji = useEmoji(/:[a-z]/.test(draft.text)).data;
   const custom = useCustomEmoji(previewing && Boolean(mentions) && codesIn(draft.text).length > 0).data;
+
+  // A restored draft is continued at its end.
+  useLayoutEffect(() => {
+    const length = input.current?.value.length ?? 0;
+    input.current?.setSelectionRange(length, length);
+  }, [input]);
 
   const withInput = (action: (input: HTMLTextAreaElement) => void) => {
     if (input.current) action(input.current);
@@ -153,7 +159,7 @@ export function TextEditor(props: TextEditorProps) {
   /** Replaces an emoji code when its closing colon is typed. */
   const closeEmojiCode = (input: HTMLTextAreaElement, head: string) => {
     const [code = "", name = ""] = head.match(/(?<=^|\s):([a-z0-9_+-]{1,40})$/) ?? [];
-    const text = code && !endsInCode(head) && emojiNamed(emoji, name);
+    const text = code && !endsInCode(head) && emojiNamed(name);
     if (text) insertText(input, text, head.length - code.length);
     return Boolean(text);
   };

@@ -8,9 +8,8 @@ import { formatDateTime } from "../ui/format";
 import { Name } from "../ui/people";
 import { Async, Status } from "../ui/states";
 
-/** Opens the dialog in which a channel's admins list, create and revoke its incoming webhooks. */
-/** The content of the dialog that a channel's menu opens. */
-export default function Webhooks({ channel }: { channel: Channel }) {
+/** The content of the dialog in which a channel's admins list, create and revoke its incoming webhooks. */
+export function Webhooks({ channel }: { channel: Channel }) {
   const result = useApi("GET /api/webhooks", { query: { channel: channel.id } });
   const [created, setCreated] = useState<Webhook>();
   const create = async (field: Fields) => {
@@ -45,7 +44,6 @@ export default function Webhooks({ channel }: { channel: Channel }) {
               description="Shown as the author of its messages."
               maxLength={64}
               required
-              autoFocus
               data-autofocus
             />
           </Form>

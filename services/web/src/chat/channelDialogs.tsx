@@ -1,19 +1,14 @@
 import { Checkbox, TextInput } from "@mantine/core";
 import { navigate } from "wouter/use-hash-location";
 import { Kind } from "../relay/events";
-import { script } from "../relay/scripts";
 import { me } from "../relay/session";
 import { type Channel, changeChannel, channelPath, openConversation } from "../state/channels";
 import { searchPath } from "../state/links";
 import { hasOtherOwner, membersOf, useMembers } from "../state/members";
 import { profileOf } from "../state/people";
 import { openForm } from "../ui/actions";
-import { lazyComponent } from "../ui/lazy";
+import { PeopleField, PersonSelect } from "../ui/PersonSelect";
 import { peopleTags } from "../ui/people";
-
-const loadFields = script(() => import("../ui/PersonSelect"), "PersonSelect");
-const PeopleField = lazyComponent(async () => (await loadFields()).PeopleField);
-const PersonSelect = lazyComponent(async () => (await loadFields()).PersonSelect);
 
 /** Has the relay refuse a name that another channel has, if the user can see that channel. */
 const nameTags = (name: string) => [["name", name], ["unique_name"]];
@@ -58,18 +53,22 @@ export async function openConversationWith(pubkey: string) {
   navigate(channelPath(await openConversation([pubkey])));
 }
 
-/** Opens the search with an operator for one channel or conversation, followed by text. */
-export function searchIn({ id, name, type, peers }: Channel, text = "") {
+/** Returns the search operator for one channel or conversation. */
+export function inOperator({ id, name, type, peers }: Channel): string {
   const label = peers[0] ? `@${profileOf(peers[0]).name}` : `#${name}`;
   const hasName = type !== "direct" || peers.length === 1;
   const value = !hasName || /\p{Quotation_Mark}/u.test(label) ? id : label;
-  navigate(searchPath(`in:${value.includes(" ") ? `"${value}"` : value} ${text}`));
+  return `in:${/\s/.test(value) ? `"${value}"` : value}`;
 }
+
+/** Opens the search with an operator for one channel or conversation, followed by text. */
+export const searchIn = (channel: Channel, text = "") =>
+  navigate(searchPath(`${inOperator(channel)} ${text}`));
 
 export function openNewConversation() {
   openForm({
     title: "New direct message",
-    body: <PeopleField autoFocus exclude={[]} />,
+    body: <PeopleField exclude={[]} />,
     submit: "Start",
     onSubmit: async (field) =>
       navigate(channelPath(await openConversation(peopleTags(field("people")).map(([, key = ""]) => key)))),
@@ -186,7 +185,7 @@ export function confirmDeleteChannel(channel: Channel) {
 
 /** A large channel's later members are offered too. Adding a member again changes nothing. */
 function NewMembersField({ channel }: { channel: string }) {
-  return <PeopleField autoFocus exclude={useMembers(channel).data?.map(({ pubkey }) => pubkey)} />;
+  return <PeopleField exclude={useMembers(channel).data?.map(({ pubkey }) => pubkey)} />;
 }
 
 export function openAddPeople(channel: Channel) {

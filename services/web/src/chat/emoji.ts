@@ -1,33 +1,29 @@
-import type { Gemoji } from "gemoji";
-import useSWRImmutable from "swr/immutable";
-import { loadEmojiData } from "../state/customEmoji";
+import { type Gemoji, gemoji } from "gemoji";
+import { Match, matcher } from "../ui/match";
 
-export interface PickerProps {
-  /** Omits the community's custom emoji. */
-  standardOnly?: boolean;
-  /** Receives an emoji, or the code of a custom one. */
-  onPick(emoji: string): void;
-}
+const byName = new Map(gemoji.flatMap(({ names, emoji }) => names.map((name) => [name, emoji])));
 
-/** Loads the emoji and their GitHub short codes, unless enabled is false. */
-export const useEmoji = (enabled = true) =>
-  useSWRImmutable(enabled && "emoji", async () => (await loadEmojiData()).gemoji);
+/** Returns the standard emoji that has one of GitHub's short codes, which is given without colons. */
+export const emojiNamed = (name: string) => byName.get(name);
 
-export const emojiNamed = (all: Gemoji[] | undefined, name: string) =>
-  all?.find(({ names }) => names.includes(name))?.emoji;
-
-/** Returns the emoji that match a query: exact codes first, then prefixes, then any other match. */
-export function searchEmoji(all: Gemoji[], query: string): Gemoji[] {
-  const code = query.trim().toLowerCase().replaceAll(":", "").replaceAll(" ", "_");
-  const words = code.replaceAll("_", " ");
-  const matches = [
-    ...all.filter(({ names }) => names.includes(code)),
-    ...all.filter(({ names }) => names.some((name) => name.startsWith(code))),
-    ...all.filter(({ names, tags, description }) =>
-      [...names, ...tags, description].some((text) =>
-        text.toLowerCase().replaceAll("_", " ").includes(words),
-      ),
-    ),
-  ];
-  return [...new Set(matches)];
+/**
+ * Returns the emoji that have every word of a query in their codes, tags or description. An exact code comes
+ * first, and a code that matches comes before a description that matches equally well.
+ */
+export function searchEmoji<T extends Pick<Gemoji, "names" | "tags" | "description">>(
+  all: T[],
+  query: string,
+): T[] {
+  const code = query.trim().toLowerCase().replaceAll(":", "");
+  const matchOf = matcher(code);
+  const rankOf = ({ names, tags, description }: T) => {
+    if (names.includes(code)) return -1; // only its punctuation tells :-1: from :1:
+    const inText = Math.max(matchOf([...names, description, ...tags].join(" ")), Match.WordStart);
+    return inText === Match.None ? inText : Math.min(...names.map(matchOf), inText + 0.5);
+  };
+  return all
+    .map((emoji) => ({ emoji, rank: rankOf(emoji) }))
+    .filter(({ rank }) => rank < Match.None)
+    .sort((a, b) => a.rank - b.rank)
+    .map(({ emoji }) => emoji);
 }

@@ -22,10 +22,10 @@ export function pasteText(input: HTMLTextAreaElement, text: string) {
 
 /** Replaces a range, by default the selection. The user can undo that. */
 export function insertText(
-  input: HTMLTextAreaElement,
+  input: HTMLTextAreaElement | HTMLInputElement,
   text: string,
-  start = input.selectionStart,
-  end = input.selectionEnd,
+  start = input.selectionStart ?? 0,
+  end = input.selectionEnd ?? 0,
 ) {
   input.focus();
   input.setSelectionRange(start, end);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readOperators } from "./operators";
+import { fromValue, readOperators, unfinishedOperator } from "./operators";
 
 const conversations = [
   { id: "ortiz", names: ["Ben Ortiz"] },
@@ -29,4 +29,26 @@ test("an operator without an effect is reported, and other text with a colon is 
   ))
     assert.equal(problems(`word ${text}`).length, 1, text);
   assert.deepEqual(problems('https://a.example 10:30 std::map error: x "is:saved" after:2026-02-28'), []);
+});
+
+test("the value that is being typed is found", () => {
+  for (const [head, expected] of Object.entries({
+    "from:": "from||0",
+    "plan FROM: be": "from|be|5",
+    'in:general from:"Ben Or': "from|Ben Or|11",
+    "in：@“Ben ": "in|@Ben |0",
+    "from:me has:f": "has|f|8",
+    "in:notes release": "in|notes release|0",
+  })) {
+    const { key, value, start } = unfinishedOperator(head) ?? {};
+    assert.equal([key, value, start].join("|"), expected, head);
+  }
+  for (const head of ["plan", "from:ben ", 'from:"Ben Wu"', '"a from:be', "login:x", "-in:a", "in:a is:b"])
+    assert.equal(unfinishedOperator(head), undefined, head);
+});
+
+test("an author is named only if the name can mean nobody else", () => {
+  const names = ["Ben", "Ben Wu", "Tomás", "Me", 'A "B"', "ann@example.com", "Sam Lee", "sam-lee"];
+  const values = names.flatMap((_, index) => fromValue(names, index) ?? []);
+  assert.deepEqual(values, ['"Ben Wu"', "Tomás"]);
 });

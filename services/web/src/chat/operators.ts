@@ -1,7 +1,7 @@
 // Reads the operators of a search. The relay takes one that it does not know for text, and it knows a
 // conversation only by its ID. services/docs/reference/search.md has its syntax.
 
-import { Match, matchName } from "../ui/match";
+import { Match, matcher } from "../ui/match";
 
 const quotes = '"“”„‟«»‹›「」『』＂';
 const phrase = `[${quotes}][^${quotes}]*[${quotes}]?`;
@@ -9,6 +9,9 @@ const operator = String.raw`(?:(from|in|has|before|after)[:：]\s*|(-?[a-z]{2,})
 const clause = new RegExp(String.raw`${operator}([@＠]?${phrase}|\S+)|-?${phrase}|\S+`, "gi");
 const decoration = new RegExp(`^[${quotes}@＠#]+|[${quotes}]$`, "g");
 const maxNameWords = 4;
+
+/** The values of the has: operator. */
+export const hasValues = ["file", "link", "image", "video", "audio", "code"];
 
 /** One of the user's conversations, with the names of the other people in it. */
 export interface Conversation {
@@ -18,7 +21,7 @@ export interface Conversation {
 
 /** Reports whether text is a whole name, or a first name. */
 export const isNameOf = (name: string, text: string) =>
-  [name, name.split(" ")[0] ?? ""].some((form) => matchName(form, text) === Match.Whole);
+  [name, name.split(" ")[0] ?? ""].map(matcher(text)).includes(Match.Whole);
 
 /** Returns the conversations with a person alone, or else the groups that have the person. */
 function conversationsWith(text: string, all: Conversation[]): Conversation[] {
@@ -33,7 +36,7 @@ function isDate(value: string): boolean {
 }
 
 function isValid(key: string, value: string): boolean {
-  if (key === "has") return /^(link|code|file|image|video|audio)$/i.test(value);
+  if (key === "has") return hasValues.includes(value.toLowerCase());
   if (key === "before" || key === "after") return isDate(value);
   return key === "in" || key === "from";
 }
@@ -75,4 +78,33 @@ export function readOperators(text: string, conversations: Conversation[]) {
   }
   result.query += text.slice(copied);
   return result;
+}
+
+const lastClause = new RegExp(`${phrase}|(?<!\\S)(from|in|has|before|after)[:：]`, "gi");
+const openValue = new RegExp(`^\\s*([@＠]?)[${quotes}]([^${quotes}]*)$`);
+const plainWords = new RegExp(
+  String.raw`^\s*(?:[^\s${quotes}]+(?: [^\s${quotes}:：]+){0,${maxNameWords - 1}})?$`,
+);
+
+/**
+ * Returns the operator whose value is being typed at the end of head, with the index at which it starts.
+ * mayBeOver is set if the value has several words and no quotes, so that the later ones may be search terms.
+ */
+export function unfinishedOperator(head: string) {
+  const match = [...head.matchAll(lastClause)].findLast(([, key]) => key);
+  if (!match) return undefined;
+  const rest = head.slice(match.index + match[0].length);
+  const [, sign = "", quoted] = rest.match(openValue) ?? [];
+  if (quoted === undefined && !plainWords.test(rest)) return undefined;
+  const value = quoted === undefined ? rest.trim() : sign + quoted;
+  const mayBeOver = quoted === undefined && value.includes(" ");
+  return { key: match[1]?.toLowerCase(), value, start: match.index, mayBeOver };
+}
+
+/** Returns the value of from: for the name at an index, unless the relay could take it for someone else. */
+export function fromValue(names: string[], index: number): string | undefined {
+  const name = names[index] ?? "";
+  const isPlain = /^\p{L}[\p{L}\p{M}\p{N} .'’-]*$/u.test(name) && !/^(me$|npub1|[0-9a-f]{64}$)/i.test(name);
+  if (!isPlain || names.some((other, i) => i !== index && isNameOf(other, name))) return undefined;
+  return name.includes(" ") ? `"${name}"` : name;
 }

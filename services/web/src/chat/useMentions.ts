@@ -1,16 +1,16 @@
 import { useEffect, useState } from "react";
 import { withTimeout } from "../relay/retry";
 import { me } from "../relay/session";
-import { type Channel, visibleChannels } from "../state/channels";
+import { type Channel, useMissedChannels, visibleChannels } from "../state/channels";
 import { groupBy } from "../state/groupBy";
 import { groupTag, loadGroups, refreshGroups, type UserGroup, useGroups } from "../state/groups";
-import { createReader, type Reader, readLeading, type Source, useReader } from "../state/lists";
+import { createReader, type Reader, readLeading, readMatching, type Source, useReader } from "../state/lists";
 import { membersOf } from "../state/members";
 import { keySuffix, nameKey, qualifiedName } from "../state/namesakes";
 import { confirmNames, everybody, isNamed, type Profile, profileOf, useProfiles } from "../state/people";
-import { joinsSign } from "../state/words";
+import { endsName, foldName, joinsSign } from "../state/words";
 import { findReferences, longestFirst, proseOf, type Reference, type Syntax } from "../ui/markup";
-import { matchTargets, type Target } from "./completion";
+import { matchTargets, type Target, unfinishedIn } from "./completion";
 import type { Draft } from "./useDraft";
 
 /** The values of a mention tag, which notifies the whole channel. */
@@ -49,6 +49,20 @@ function peopleTargets(people: Profile[], reserved: string[], members: Set<strin
   );
 }
 
+const channelTargets = (channels: Channel[]): Target[] =>
+  channels
+    .filter(({ archived, type }) => !archived && type !== "direct")
+    .map(({ id, name }) => ({ name, channel: id, source: `#${name}` }));
+
+/** Reports whether a text ends in what may be a channel's name, but neither is nor matches that of a target. */
+function endsInUnknownChannel(text: string, targets: Target[]): boolean {
+  const typed = foldName(unfinishedIn(text));
+  const isLinked = (source: string) => typed.startsWith(source) && endsName(typed, source.length);
+  if (!/^#\p{L}.*(?<!\p{P})$/u.test(typed) || targets.some(({ source }) => isLinked(foldName(source))))
+    return false;
+  return matchTargets(targets, typed).length === 0;
+}
+
 const afterAtSign = new RegExp(String.raw`[@＠](?<!${joinsSign}.)([^\p{Cc}@＠]{0,60})`, "gu");
 const afterHashSign = new RegExp(String.raw`[#＃](?<!${joinsSign}.)(?![\s#＃])([^\p{Cc}#＃]{0,60})`, "gu");
 /** Captures what may be meant as a name, and the slash that would make it a package, as in @types/node. */
@@ -71,17 +85,25 @@ export interface MentionText extends Pick<Draft, "text" | "picked"> {
   syntax: Syntax;
 }
 
-/** Finds at least the people and channels that the texts after @ and # can refer to. */
+/** Finds at least the people and channels that the texts after @ and # can refer to, or be completed to. */
 async function lookUpNames(read: Reader, { channel, text }: MentionText) {
   const { names, links } = fragmentsOf(text);
+  const findOne = async <T>(source: Source<T>, text: string) => {
+    const [leading, matching] = await Promise.all([
+      readLeading(read, source, text),
+      readMatching(read, source, text),
+    ]);
+    return [...leading, ...matching.items];
+  };
   const find = async <T>(source: Source<T>, texts: string[]) =>
-    (await Promise.all(texts.map((text) => readLeading(read, source, text)))).flat();
+    (await Promise.all(texts.map((text) => findOne(source, text)))).flat();
   const [users, members, channels] = await Promise.all([
     find(everybody, names),
     find(membersOf(channel), names),
     find(visibleChannels, links),
   ]);
   return {
+    hasMoreChannels: links.length > 0 && Boolean((await read(visibleChannels, "")).next),
     people: [...new Set([...users, ...members].map(({ pubkey }) => pubkey))],
     members: new Set(members.map(({ pubkey }) => pubkey)),
     channels: [...new Map(channels.map((found) => [found.id, found])).values()],
@@ -119,9 +141,7 @@ export function resolve(
     ...(isDirect ? [] : groups.map((name) => ({ name, group: name, source: `@${name}` }))),
     ...userGroups.map(({ handle, name }) => ({ name: handle, handle, source: `@${handle}`, hint: name })),
     ...peopleTargets(people, [...groups, ...userGroups.map(({ handle }) => handle)], members),
-    ...channels
-      .filter(({ archived }) => !archived)
-      .map(({ id, name }) => ({ name, channel: id, source: `#${name}` })),
+    ...channelTargets(channels),
   ];
   const references = [...picked.toSorted(longestFirst), ...targets.toSorted(longestFirst)];
   // These come last, so they match only where no name does.
@@ -182,6 +202,8 @@ export function useMentions(channel: Channel, { text, picked }: Draft, syntax: S
     if (hasAtSign) refreshGroups();
   }, [hasAtSign]);
   const { targets, found, warnings } = resolve(input, userGroups, useProfiles(known?.people ?? []), known);
+  const isUnknown = isCurrent && Boolean(known?.hasMoreChannels) && endsInUnknownChannel(text, targets);
+  const everyChannel = useMissedChannels(links.length > 0, isUnknown).data;
   // A message can be sent before its warning appears, so the warning stays until the next one is begun.
   const [missed, setMissed] = useState<string[]>([]);
   const [lastWarnings, setLastWarnings] = useState<string[]>([]);
@@ -205,7 +227,9 @@ export function useMentions(channel: Channel, { text, picked }: Draft, syntax: S
   };
   const current = known ? warnings : [];
   return {
-    targets,
+    targets: everyChannel
+      ? [...targets.filter((target) => !target.channel), ...channelTargets(everyChannel)]
+      : targets,
     warnings: (text ? current : lastWarnings).slice(0, maxWarnings),
     outsiders,
     onAdded,

@@ -1,15 +1,8 @@
-// The only part of huddles that is in the first download.
-
 import type { PropsWithChildren } from "react";
-import { script } from "../relay/scripts";
 import type { Channel } from "../state/channels";
 import { useCommunity } from "../state/community";
 import { Boundary } from "../ui/Boundary";
-import { lazyComponent } from "../ui/lazy";
-
-const load = script(() => import("./Huddle"), "HuddleBar");
-const Button = lazyComponent(async () => (await load()).HuddleButton);
-const Bar = lazyComponent(async () => (await load()).HuddleBar);
+import { HuddleBar as Bar, HuddleButton as Button } from "./Huddle";
 
 function IfEnabled({ children }: PropsWithChildren) {
   const enabled = useCommunity().data?.supported_extensions?.includes("huddle-audio");

@@ -21,7 +21,7 @@ function Section({ title, children }: PropsWithChildren<{ title: string }>) {
   );
 }
 
-export default function Preferences() {
+export function Preferences() {
   const result = { ...useAccount(), mutate: loadAccount };
   useEffect(() => void loadAccount(), []);
   return (

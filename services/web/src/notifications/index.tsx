@@ -2,12 +2,10 @@ import { onArrival, onOnline } from "../relay/socket";
 import { onMutesChange, syncLevels } from "../state/mute";
 import { useAccount } from "../state/notifications";
 import { openDialog } from "../ui/actions";
-import { lazy } from "../ui/lazy";
 import { reportActivity } from "./activity";
 import { closeOffer } from "./Offer";
+import { Preferences } from "./Preferences";
 import { checkPush } from "./push";
-
-const Preferences = lazy(() => import("./Preferences"));
 
 export function openNotificationSettings() {
   openDialog("Notifications", <Preferences />);

@@ -1,4 +1,5 @@
 import { decode } from "nostr-tools/nip19";
+import { decrypt, encrypt, getConversationKey } from "nostr-tools/nip44";
 import {
   type EventTemplate,
   finalizeEvent,
@@ -67,7 +68,6 @@ export const useSession = create(persist<Session>(() => ({}), { name: "session",
 /** Returns the user's public key. It is constant once set, because signing out reloads the page. */
 export const me = () => useSession.getState().pubkey ?? "";
 
-const loadNip44 = script(() => import("nostr-tools/nip44"), "getConversationKey");
 const loadNip46 = script(() => import("nostr-tools/nip46"), "BunkerSigner", { preload: false });
 
 let signer: Promise<Signer> | undefined;
@@ -117,11 +117,10 @@ const relaySigner: Signer = {
 };
 
 function localCipher(secret: Uint8Array): Cipher {
-  const apply = (method: keyof Cipher) => async (pubkey: string, data: string) => {
-    const nip44 = await loadNip44();
-    return nip44[method](data, nip44.getConversationKey(secret, pubkey));
+  return {
+    encrypt: async (pubkey, text) => encrypt(text, getConversationKey(secret, pubkey)),
+    decrypt: async (pubkey, payload) => decrypt(payload, getConversationKey(secret, pubkey)),
   };
-  return { encrypt: apply("encrypt"), decrypt: apply("decrypt") };
 }
 
 /** Parses a secret key (nsec or hex) or a NIP-46 bunker URL. */

@@ -2,7 +2,7 @@
 
 import DOMPurify from "dompurify";
 import Slugger from "github-slugger";
-import { loadEmojiData } from "../state/customEmoji";
+import { emojiNamed } from "../chat/emoji";
 import { limitLayout } from "../ui/fold";
 import { allowedTags, decorateCodeBlocks } from "../ui/Markdown";
 import { decode } from "./paths";
@@ -93,15 +93,12 @@ function markAlert(quote: HTMLElement) {
   quote.prepend(title);
 }
 
-async function replaceEmojiCodes(root: HTMLElement) {
+function replaceEmojiCodes(root: HTMLElement) {
   const codes = /(?<!\w):([\w+-]{1,40}):/g;
-  if (root.textContent.search(codes) < 0) return;
-  const { gemoji } = await loadEmojiData();
-  const byName = new Map(gemoji.flatMap(({ names, emoji }) => names.map((name) => [name, emoji])));
   const walker = document.createTreeWalker(root, NodeFilter.SHOW_TEXT);
   while (walker.nextNode()) {
     const text = walker.currentNode as Text;
-    const replaced = text.data.replace(codes, (code, name) => byName.get(name) ?? code);
+    const replaced = text.data.replace(codes, (code, name) => emojiNamed(name) ?? code);
     if (replaced !== text.data && !text.parentElement?.closest("code, pre")) text.data = replaced;
   }
 }
@@ -128,7 +125,7 @@ export function showDocument(container: HTMLElement, html: string, resolver: Res
   decorateCodeBlocks(root);
   container.replaceChildren(root);
   void loadImages(images, resolver);
-  replaceEmojiCodes(container).catch(console.warn);
+  replaceEmojiCodes(container);
 }
 
 /** Scrolls to the heading, footnote or anchor that a link's fragment names. */

@@ -28,7 +28,8 @@ import { formatRecent } from "../ui/format";
 import { Page } from "../ui/layout";
 import { ShowMore } from "../ui/ShowMore";
 import { Async, Empty, Status } from "../ui/states";
-import { hideReminderNotice, openReminder } from ".";
+import { hideReminderNotice } from ".";
+import { openReminder } from "./reminderDialog";
 
 const pageSize = 25;
 
@@ -57,7 +58,7 @@ async function fetchEntries(items: Event[]): Promise<Entry[]> {
 }
 
 /** Lists the user's saved messages, with the due ones first. */
-export default function Saved() {
+export function Saved() {
   const list = useSWR("saved items", loadItems);
   const [limit, setLimit] = useState(pageSize);
   const all = useOpenItems();

@@ -5,7 +5,6 @@ import { notifyDevice } from "../inbox/Alerts";
 import { isActive } from "../notifications/activity";
 import { hasPush } from "../notifications/push";
 import { type Event, now } from "../relay/events";
-import { script } from "../relay/scripts";
 import { isSilent, preferences, useAccount } from "../state/notifications";
 import { contentOf, type Draft, noteOf, saveItem } from "../state/saved";
 import { showError, showSuccess } from "../ui/actions";
@@ -59,9 +58,3 @@ export async function saveForLater(draft: Draft) {
     showError(error);
   }
 }
-
-const loadDialog = script(() => import("./reminderDialog"), "openReminderDialog");
-
-/** Opens the dialog that sets an item's reminder and note. */
-export const openReminder = (draft: Draft) =>
-  loadDialog().then(({ openReminderDialog }) => openReminderDialog(draft), showError);

@@ -7,7 +7,8 @@ import { dayAt, daysToMonday, readTime, TimeField } from "../ui/TimeField";
 
 const morningHour = 9;
 
-export function openReminderDialog({ event, content }: Draft) {
+/** Opens the dialog that sets an item's reminder and note. */
+export function openReminder({ event, content }: Draft) {
   const due = event ? dueAt(event) : 0;
   const morning = formatTime(dayAt(1, morningHour));
   const choices = {

@@ -1,6 +1,6 @@
 // Connects the ChannelState to the relay and to React.
 
-import { useEffect, useMemo } from "react";
+import { useEffect, useMemo, useState } from "react";
 import { useShallow } from "zustand/shallow";
 import { type Event, Kind, now } from "../relay/events";
 import { api } from "../relay/http";
@@ -50,6 +50,11 @@ export function useChannel(id: string): Channel | undefined {
     if (id) state.want(id);
   }, [id]);
   return useStore(({ byId }) => byId.get(id) ?? undefined);
+}
+
+/** Resolves when useChannel can return a channel at once, or the channel has turned out to be unavailable. */
+export async function loadChannel(id: string) {
+  if (!useStore.getState().byId.has(id)) await state.refreshChannel(id);
 }
 
 /** Reports whether useChannel has yet to find out if the channel is available. */
@@ -105,10 +110,10 @@ function useWithLoaded(listed?: Channel[]) {
   }, [listed, byId]);
 }
 
-/** Returns at least the channels whose name contains a text. In a large community, that is the first page. */
+/** Returns at least the channels whose name matches a text. In a large community, that is the first page. */
 export function useChannelSearch(text: string, enabled = true) {
-  const { data, error, mutate } = useList(enabled && visibleChannels, text);
-  return { data: useWithLoaded(data), error, mutate };
+  const list = useList(enabled && visibleChannels, text);
+  return { ...list, data: useWithLoaded(list.data) };
 }
 
 /** Loads every channel that the user can see. The cost grows with the community, so prefer useChannelSearch. */
@@ -117,6 +122,16 @@ export function useAllChannels(enabled = true) {
     read(channelSource(maxPageSize), "", Number.POSITIVE_INFINITY),
   );
   return { data: useWithLoaded(data?.items), error, mutate };
+}
+
+/**
+ * Loads every channel once a search has missed, until enabled is false. The relay's search does not forgive
+ * a missing accent or hyphen in a channel's name.
+ */
+export function useMissedChannels(enabled: boolean, missed: boolean) {
+  const [isNeeded, setNeeded] = useState(false);
+  if (isNeeded !== (enabled && (isNeeded || missed))) setNeeded(!isNeeded);
+  return useAllChannels(isNeeded);
 }
 
 export const hasJoined = (channel: Channel) => channel.joined;

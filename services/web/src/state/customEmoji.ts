@@ -1,18 +1,15 @@
 // Custom emoji (NIP-30), as Buzz keeps them: each user has a set, and the community's emoji are their union.
 // An event carries the emoji that it uses, so only a writer needs the sets.
 
+import { gemoji } from "gemoji";
 import useSWR, { mutate } from "swr";
 import { codeOf } from "../relay/errors";
 import { type Event, Kind, now, oldestFirst, tagsNamed } from "../relay/events";
 import { query, relayUrl } from "../relay/http";
 import { withTimeout } from "../relay/retry";
-import { script } from "../relay/scripts";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { cached, forget } from "./cache";
-
-/** Loads the standard emoji. */
-export const loadEmojiData = script(() => import("../chat/emojiData"), "gemoji");
 
 const setName = "buzz:custom-emoji";
 const setFilter = { kinds: [Kind.EmojiSet], "#d": [setName] };
@@ -55,8 +52,6 @@ const swrKey = "custom emoji";
 /** Returns the community's emoji by name. A standard emoji keeps its name. Otherwise the newest set wins. */
 async function loadCustomEmoji(): Promise<CustomEmoji[]> {
   const sets = await cached(swrKey, () => query({ ...setFilter, limit: maxSets }));
-  // A message must not wait for a script, which an upgrade may have removed.
-  const { gemoji } = await loadEmojiData().catch(() => ({ gemoji: [] }));
   const standard = new Set(gemoji.flatMap(({ names }) => names));
   const all = sets
     .toSorted(oldestFirst)

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createReader, readLeading } from "./lists";
+import { createReader, readLeading, readMatching } from "./lists";
 
 /** Serves names in pages of two, and records the requests. */
 function sourceOf(...names: string[]) {
   const requests: string[] = [];
   const load = async ({ q, cursor = "0" }: { q: string; cursor?: string }) => {
     requests.push(`${q}:${cursor}`);
-    const matches = names.filter((name) => name.startsWith(q));
+    const matches = names.filter((name) => name.startsWith(q) || name.includes(`-${q}`));
     const end = Number(cursor) + 2;
     return {
       items: matches.slice(Number(cursor), end),
@@ -40,4 +40,19 @@ test("a name is found at the start of a sentence, behind its namesakes", async (
 test("a name is found before an honorific, in a script without spaces", async () => {
   const source = sourceOf("佐藤", "田中", "田村", "田辺");
   assert.ok((await readLeading(createReader(), source, "田辺さん、確認お願いします")).includes("田辺"));
+});
+
+test("words are searched one by one, so that their order does not matter", async () => {
+  const source = sourceOf("api-docs", "api-ops", "api-web", "web-docs", "web-ops");
+  const find = async (text: string) => (await readMatching(createReader(), source, text)).items;
+  assert.deepEqual(await find("docs api"), ["api-docs", "web-docs"]);
+  assert.deepEqual(source.requests, [":0", "docs:0"]);
+  assert.deepEqual(await find("api ops"), ["api-ops", "web-ops"], "the rarer word decides");
+  assert.ok((await find("web api")).includes("api-web"), "common words are paged");
+});
+
+test("a name that is typed as it is written is found behind any number of common words", async () => {
+  const others = Array.from({ length: 20 }, (_, i) => [`api-${i}`, `${i}-web`]).flat();
+  const { items } = await readMatching(createReader(), sourceOf(...others, "api-web"), "api-web");
+  assert.equal(items[0], "api-web");
 });

@@ -5,16 +5,22 @@ import { useEffect, useMemo, useRef, useState } from "react";
 import useSWR, { useSWRConfig } from "swr";
 import { create } from "zustand";
 import { cached } from "./cache";
-import { nameEnds } from "./words";
+import { nameEnds, wordsIn } from "./words";
 
 /** How long typing must pause before a list is searched. */
 const typingDelayMs = 120;
+/** The number of a query's words that the relay is asked for. */
+const maxWords = 4;
+/** The number of pages that are read at a time if each word of a query has more than a page of matches. */
+const commonWordPages = 5;
 
 export interface Page<T> {
   items: T[];
   /** Set if there are more items. */
   next?: string;
   total?: number;
+  /** Set by a Reader if the list is longer than a page, so that the relay chose the items. */
+  isSearched?: boolean;
 }
 
 export interface Source<T> {
@@ -41,7 +47,7 @@ export function createReader(): Reader {
       const { items, next } = await load(source, q, result.next);
       result = { items: [...result.items, ...items], next };
     }
-    return { ...result, total: first.total };
+    return { ...result, total: first.total, isSearched: Boolean(q) };
   };
 }
 
@@ -58,6 +64,28 @@ export async function readLeading<T>(read: Reader, source: Source<T>, text: stri
     if (!page.next) break;
   }
   return items;
+}
+
+/**
+ * Returns at least the items whose name has every word of a text, in any order. The relay looks for a text as
+ * a whole, so this asks for single words. Any one word's matches include all that are wanted.
+ */
+export async function readMatching<T>(read: Reader, source: Source<T>, text: string, pages = 1) {
+  const found = wordsIn(text).slice(0, maxWords);
+  const [first = text, ...others] = found.map(([word]) => word);
+  const page = await read(source, first, pages);
+  const last = found.at(-1);
+  if (!page.next || !last || others.length === 0) return page;
+
+  // The name as it was typed must not be lost behind the matches of common words.
+  const [phrase, byWord] = await Promise.all([
+    read(source, text.slice(0, last.index + last[0].length)),
+    Promise.all(others.map((word) => read(source, word))),
+  ]);
+  const longest = others.reduce((a, b) => (b.length > a.length ? b : a), first);
+  const rarest = byWord.find(({ next }) => !next) ?? (await read(source, longest, pages * commonWordPages));
+  const distinct = new Map([...phrase.items, ...rarest.items].map((item) => [JSON.stringify(item), item]));
+  return { ...rarest, items: [...distinct.values()] };
 }
 
 const useVersion = create(() => 0);
@@ -102,9 +130,11 @@ export function useList<T>(source: Source<T> | false, text = "") {
     .slice(0, 60);
   const [shown, setShown] = useState({ q, pages: 1 });
   const pages = shown.q === q ? shown.pages : 1;
-  const { data, error, mutate } = useReader(source && JSON.stringify([source.id, q, pages]), (read) =>
-    read(source as Source<T>, q, pages),
+  const key = source && JSON.stringify([source.id, q, pages]);
+  const { data, error, mutate, isCurrent } = useReader(key, (read) =>
+    readMatching(read, source as Source<T>, q, pages),
   );
   const showMore = data?.next ? () => setShown({ q, pages: pages + 1 }) : undefined;
-  return { data: data?.items, total: data?.total, error, mutate, showMore };
+  const { items, total, isSearched = false } = data ?? {};
+  return { data: items, total, isSearched, isCurrent, error, mutate, showMore };
 }

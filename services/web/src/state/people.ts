@@ -12,7 +12,6 @@ import { me, useSession } from "../relay/session";
 import { onOnline, publish, queryStored, subscribeForever } from "../relay/socket";
 import { systemClock } from "../relay/timers";
 import { refreshLists, type Source, useList } from "./lists";
-import { tellApart } from "./namesakes";
 import { maxLookupKeys, PeopleState, type Profile } from "./peopleState";
 import { succession } from "./retired";
 import { restoreProfiles, saveProfiles } from "./savedProfiles";
@@ -167,23 +166,25 @@ export function useUsers(source: Source<User> | false, text = "") {
   return { ...list, data };
 }
 
-/**
- * Returns at least the people whose name matches a text, sorted by name. In a large community, that is
- * the first page of them. Names that look alike are qualified.
- */
-export const useDirectory = (enabled = true, text = ""): Profile[] =>
-  tellApart(useUsers(enabled && everybody, text).data ?? []).sort(byName);
+/** Tags that belong to one event, and not to the profile. */
+const transientTags = ["nonce", "expected-revision"];
 
-/** Updates the user's profile, keeping the fields that other clients have set. */
-export async function saveProfile(changes: { name: string; about?: string; picture?: string }) {
+/**
+ * Updates the user's profile, keeping the fields and tags that other clients have set. A field that is
+ * given as undefined is removed.
+ */
+export async function saveProfile(
+  changes: Partial<Record<"name" | "about" | "picture" | "timezone", string>>,
+) {
   const [previous] = await query({ kinds: [Kind.Metadata], authors: [me()] });
   const content = JSON.stringify({
     ...parseObject(previous?.content),
     ...changes,
-    display_name: changes.name,
+    ...(changes.name && { display_name: changes.name }),
   });
-  await publish(Kind.Metadata, [], content, Math.max(now(), (previous?.created_at ?? 0) + 1));
-  useSession.setState({ pendingName: undefined });
+  const tags = previous?.tags.filter(([name = ""]) => !transientTags.includes(name)) ?? [];
+  await publish(Kind.Metadata, tags, content, Math.max(now(), (previous?.created_at ?? 0) + 1));
+  if (changes.name) useSession.setState({ pendingName: undefined });
 }
 
 const newcomerListeners = new Set<(isGuest: boolean) => void>();

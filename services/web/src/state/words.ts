@@ -39,3 +39,8 @@ const excessAccents = /([\p{M}\uff9e\uff9f]{30})[\p{M}\uff9e\uff9f]+/gu;
 /** Returns the same text for names that differ only in case, width or the encoding of accents. */
 export const foldName = (name: string) =>
   name.replace(excessAccents, "$1").normalize("NFKC").replaceAll("İ", "i").toLowerCase().replaceAll("ς", "σ");
+
+const word = new RegExp(String.raw`(?:${unspaced}\p{M}*)+|(?:(?!${unspaced})[^\s\p{P}])+`, "gu");
+
+/** Returns the words of a query. Spaces and punctuation separate them, and so does a change of script in "api設計". */
+export const wordsIn = (query: string) => [...query.matchAll(word)];

@@ -8,8 +8,8 @@ function CloseOnBack() {
   return null;
 }
 
-/** Mantine focuses a field only when the first dialog opens, and not when another replaces it. */
-function FocusOnReplace() {
+/** Focuses a dialog's field before the next key arrives. Mantine does so later, and only for the first dialog. */
+function FocusAtOnce() {
   const shown = useModals().modals.at(-1)?.id;
   useEffect(() => {
     const dialog = shown && document.querySelector<HTMLElement>(".mantine-Modal-content");
@@ -22,7 +22,7 @@ function FocusOnReplace() {
 export const Dialogs = ({ children }: PropsWithChildren) => (
   <ModalsProvider>
     <CloseOnBack />
-    <FocusOnReplace />
+    <FocusAtOnce />
     {children}
   </ModalsProvider>
 );

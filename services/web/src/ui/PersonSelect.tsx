@@ -51,12 +51,10 @@ export function PersonSelect({ source = everybody, exclude = [], onChange, ...pr
 interface PeopleProps {
   exclude?: string[];
   initial?: string[];
-  /** Takes the focus even if the field appears after its dialog has opened. */
-  autoFocus?: boolean;
 }
 
 /** A form field named "people" whose value is a comma-separated list of public keys. */
-export function PeopleField({ exclude = [me()], initial = [], autoFocus }: PeopleProps) {
+export function PeopleField({ exclude = [me()], initial = [] }: PeopleProps) {
   const [open, setOpen] = useState(false); // closed after each pick, because it covers the submit button
   const [search, setSearch] = useState("");
   const [picked, setPicked] = useState(initial);
@@ -80,7 +78,6 @@ export function PeopleField({ exclude = [me()], initial = [], autoFocus }: Peopl
       }}
       searchable
       hidePickedOptions
-      autoFocus={autoFocus}
       data-autofocus
     />
   );

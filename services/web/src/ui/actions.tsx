@@ -3,6 +3,7 @@ import { modals } from "@mantine/modals";
 import { notifications } from "@mantine/notifications";
 import { Check, Copy, type LucideIcon } from "lucide-react";
 import { type ComponentProps, type PropsWithChildren, type ReactNode, useState } from "react";
+import { flushSync } from "react-dom";
 import { Boundary } from "./Boundary";
 import { describeError } from "./format";
 
@@ -93,8 +94,9 @@ export function Form({ submit, button, onSubmit, children }: FormProps) {
   );
 }
 
+/** Opens a dialog and returns its ID. It renders at once, so that the next key already goes to the dialog. */
 export const openDialog = (title: string, children: ReactNode) =>
-  modals.open({ title, children: <Boundary>{children}</Boundary> });
+  flushSync(() => modals.open({ title, children: <Boundary>{children}</Boundary> }));
 
 interface FormDialog extends Pick<FormProps, "submit" | "onSubmit"> {
   title: string;

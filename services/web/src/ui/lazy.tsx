@@ -9,12 +9,16 @@ export function forgetLoadFailures() {
   resets.clear();
 }
 
-/** Returns a component that calls load when it is first rendered. It needs a Boundary above it. */
-export function lazyComponent<Props extends object>(load: () => Promise<ComponentType<Props>>) {
+/** Like React's lazy, which remembers a failure until the page is reloaded. It needs a Boundary above it. */
+export function lazy<Props extends object>(
+  importer: () => Promise<{ default: ComponentType<Props> }>,
+  options?: { preload: boolean },
+) {
+  const load = script(importer, "default", options);
   const create = (): ComponentType<Props> =>
     lazyOnce(async () => {
       try {
-        return { default: await load() };
+        return await load();
       } catch (error) {
         // React must see the failure first. An immediate reset would make it load in an endless loop.
         resets.add(() => {
@@ -25,13 +29,4 @@ export function lazyComponent<Props extends object>(load: () => Promise<Componen
     });
   let Current = create();
   return (props: Props) => <Current {...props} />;
-}
-
-/** Like React's lazy, which remembers a failure until the page is reloaded. */
-export function lazy<Props extends object>(
-  importer: () => Promise<{ default: ComponentType<Props> }>,
-  options?: { preload: boolean },
-) {
-  const load = script(importer, "default", options);
-  return lazyComponent(async () => (await load()).default);
 }

@@ -1,4 +1,5 @@
-import { type CSSVariablesResolver, createTheme } from "@mantine/core";
+import { type ComboboxItem, type CSSVariablesResolver, createTheme, type OptionsFilter } from "@mantine/core";
+import { matchNames } from "./match";
 
 /** The Content Security Policy requires this nonce on style elements. */
 export const styleNonce = document.querySelector<HTMLElement>("meta[property=csp-nonce]")?.nonce ?? "";
@@ -7,6 +8,20 @@ const closeButtonProps = { "aria-label": "Close" };
 
 /** In a short window, a dropdown covers its button instead of leaving the screen. */
 export const middlewares = { shift: { crossAxis: true, limiter: undefined } };
+
+/** Makes every searchable select match as the other pickers do. */
+const filter: OptionsFilter = ({ options, search, limit }) => {
+  const match = (items: ComboboxItem[]) =>
+    matchNames(
+      items.map((item) => ({ item, name: item.label })),
+      search,
+    )
+      .slice(0, limit)
+      .map(({ item }) => item);
+  const groups = options.filter((option) => "group" in option);
+  const others = options.filter((option) => "value" in option);
+  return [...match(others), ...groups.map((group) => ({ ...group, items: match(group.items) }))];
+};
 
 export const theme = createTheme({
   fontFamily: '"Inter Variable", system-ui, sans-serif',
@@ -45,10 +60,19 @@ export const theme = createTheme({
       },
     },
     Modal: {
-      defaultProps: { closeButtonProps, padding: "lg", radius: "lg" },
+      defaultProps: {
+        closeButtonProps,
+        padding: "lg",
+        radius: "lg",
+        // A transition would delay the focus by some frames, in which keys would go to the wrong field.
+        transitionProps: { duration: 0 },
+        returnFocus: false, // as for a menu
+      },
       styles: { title: { fontWeight: 650 } },
     },
+    MultiSelect: { defaultProps: { filter } },
     Notification: { defaultProps: { closeButtonProps, withBorder: true } },
+    Select: { defaultProps: { filter } },
     Text: { defaultProps: { size: "sm" } },
   },
 });

@@ -12,7 +12,7 @@ import { Async, Empty, Status } from "../ui/states";
 import { Listing } from "./Listing";
 
 /** Every active or every archived channel that the user can see. */
-export default function Browse({ archived = false }: { archived?: boolean }) {
+export function Browse({ archived = false }: { archived?: boolean }) {
   const result = useAllChannels();
   const isGuest = useIsGuest();
   const channels = result.data?.filter(

@@ -1,6 +1,6 @@
 import { Button, FileInput, Group, Text, TextInput } from "@mantine/core";
+import { gemoji } from "gemoji";
 import { Plus, SmilePlus, Trash2 } from "lucide-react";
-import { gemoji } from "../chat/emojiData";
 import { maxEmojiBytes } from "../relay/blobs";
 import { api } from "../relay/http";
 import { upload } from "../relay/media";
@@ -77,7 +77,7 @@ function confirmRemove({ name, code, hash, author }: CustomEmoji) {
 }
 
 /** The community's custom emoji. */
-export default function Emoji() {
+export function Emoji() {
   const result = useCustomEmoji();
   const moderates = isManager(useMyRole());
   const add = (

@@ -16,7 +16,7 @@ import { Async, Status } from "../ui/states";
 import { Listing } from "./Listing";
 
 /** The directory. A guest sees the people who share a channel with them. */
-export default function People() {
+export function People() {
   const isGuest = useIsGuest();
   const [filter, setFilter] = useState("");
   const list = useUsers(everybody, filter);

@@ -31,7 +31,7 @@ async function finishSetup(changes: Settings): Promise<Settings> {
 }
 
 /** An owner's first screen: it names the workspace, gives it a default channel and invites people. */
-export default function Setup() {
+export function Setup() {
   const community = useCommunity();
   const [invite, setInvite] = useState<NewInvite>();
   const [, navigate] = useLocation();

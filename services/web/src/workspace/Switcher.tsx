@@ -1,19 +1,31 @@
-import { Stack, Text, TextInput } from "@mantine/core";
+import { Loader, Stack, Text, TextInput } from "@mantine/core";
 import { modals } from "@mantine/modals";
 import { Search } from "lucide-react";
-import { type KeyboardEvent, type ReactNode, useId, useState } from "react";
+import {
+  type KeyboardEvent,
+  type ReactNode,
+  useEffect,
+  useEffectEvent,
+  useId,
+  useRef,
+  useState,
+} from "react";
+import { flushSync } from "react-dom";
 import { navigate } from "wouter/use-hash-location";
 import { ChannelIcon } from "../chat/ChannelLabel";
-import { openConversationWith } from "../chat/channelDialogs";
-import { attentionIn, useAttentionScopes } from "../state/attention";
-import { type Channel, channelPath, useChannelSearch, useChannels } from "../state/channels";
-import { markedName, profileOf, useDirectory, useIsGuest, useProfiles } from "../state/people";
+import { insertText } from "../chat/formatting";
+import { useChannelMatches } from "../chat/useChannelMatches";
+import { type Channel, channelPath, loadChannel, openConversation, useChannels } from "../state/channels";
+import { tellApart } from "../state/namesakes";
+import { byName, everybody, type Profile, useIsGuest, useUsers } from "../state/people";
 import { showError } from "../ui/actions";
 import { reveal } from "../ui/layout";
-import { matchNames } from "../ui/match";
+import { Match, matcher, matchNames } from "../ui/match";
 import { Avatar, StandingBadge } from "../ui/people";
 
 const maxOptions = 8;
+/** How long Enter waits for better matches than those on screen. */
+const patienceMs = 2000;
 
 /** A channel, or a person without a conversation, whose id is their key. */
 export interface Recipient {
@@ -24,80 +36,121 @@ export interface Recipient {
 interface Option extends Recipient {
   name: string;
   icon: ReactNode;
-  archived?: boolean;
   note?: string;
-  go(): unknown;
+  /** Returns the ID of the channel to show, once it can be shown. */
+  load(): Promise<string>;
 }
 
-function channelOption(channel: Channel): Option {
+function channelOption({ channel, name }: { channel: Channel; name: string }): Option {
   const membership = channel.joined ? undefined : "Not joined";
-  const peers = channel.peers.map(profileOf);
   return {
     id: channel.id,
-    name: peers.length > 1 ? peers.map(markedName).join(", ") : (peers[0]?.name ?? channel.name),
+    name,
     icon: <ChannelIcon channel={channel} />,
     person: channel.peers.length === 1 ? channel.peers[0] : undefined,
-    archived: channel.archived,
     note: channel.archived ? "Archived" : membership,
-    go: () => navigate(channelPath(channel.id)),
+    load: () => loadChannel(channel.id).then(() => channel.id),
   };
 }
 
-/** Returns the places to go, in the order that breaks ties between equally good matches. */
-function useOptions(query: string): Option[] {
+const personOption = ({ pubkey, name, about }: Profile): Option => ({
+  id: pubkey,
+  name,
+  icon: <Avatar pubkey={pubkey} size={20} presence />,
+  person: pubkey,
+  note: about,
+  load: () => openConversation([pubkey]),
+});
+
+/** Returns the best places to go. isSettled is false while better ones may arrive. */
+function useOptions(query: string, { withArchived }: { withArchived: boolean }) {
   const joined = useChannels().data ?? [];
-  const all = useChannelSearch(query).data ?? joined;
-  const people = useDirectory(true, query);
-  useProfiles(joined.flatMap(({ peers }) => peers)); // conversations are named after them
+  const users = useUsers(everybody, query);
   const isGuest = useIsGuest();
-  // The order must not change while the dialog is open, so later messages are ignored.
-  const [urgent] = useState(useAttentionScopes((scopes) => scopes.filter((scope) => attentionIn(scope) > 0)));
-  const rank = ({ id, archived, joined }: Channel) =>
-    2 * Number(archived) + Number(!joined) - Number(urgent.some(({ channel }) => channel === id));
   const known = new Set(joined.flatMap(({ peers }) => (peers.length === 1 ? peers : [])));
-  const strangers = isGuest ? [] : people.filter(({ pubkey }) => !known.has(pubkey));
-  return [
-    ...all.toSorted((a, b) => rank(a) - rank(b)).map(channelOption),
-    ...strangers.map(({ pubkey, name, about }) => ({
-      id: pubkey,
-      name,
-      icon: <Avatar pubkey={pubkey} size={20} presence />,
-      person: pubkey,
-      note: about,
-      go: () => openConversationWith(pubkey).catch(showError),
-    })),
+  const people = isGuest ? [] : matchNames(tellApart(users.data ?? []).sort(byName), query);
+  const hasUsers = users.isCurrent || Boolean(users.error);
+  const channels = useChannelMatches(query, { hasOtherMatch: !hasUsers || people.length > 0 });
+  const usable = channels.matches.filter(({ channel }) => withArchived || !channel.archived);
+  const all = [
+    ...usable.slice(0, maxOptions).map(channelOption),
+    ...people.filter(({ pubkey }) => !known.has(pubkey)).map(personOption),
   ];
+  return { options: matchNames(all, query).slice(0, maxOptions), isSettled: hasUsers && channels.isSettled };
 }
 
-/** Finds a channel, conversation or person by name, and goes there. With onChoose, it finds a recipient. */
+/** Closes the switcher and shows a channel. text continues the draft in its message box. */
+function arrive(id: string, text: string) {
+  flushSync(() => {
+    modals.closeAll();
+    navigate(channelPath(id));
+  });
+  const box = document.querySelector<HTMLTextAreaElement>(".channel .composer:not(article *) textarea");
+  if (box && text) insertText(box, text, box.value.length, box.value.length);
+}
+
+/**
+ * Finds a channel, conversation or person by name. It stays open until the chosen place has loaded, and
+ * passes on what is typed meanwhile. That text would otherwise go to the channel that the user is leaving.
+ * With onChoose, it finds a recipient, and goes nowhere.
+ */
 export function Switcher({ onChoose }: { onChoose?(recipient: Recipient): void }) {
   const listId = useId();
-  const [query, setQuery] = useState("");
+  const input = useRef<HTMLInputElement>(null);
+  const [text, setText] = useState("");
+  /** The text at the time of the choice. */
+  const [entered, setEntered] = useState<string>();
+  const [isLoading, setLoading] = useState(false);
+  const query = entered ?? text;
   // Options keep arriving, so the selection is kept by ID and not by position.
   const [selectedId, setSelectedId] = useState("");
-  const places = useOptions(query).filter(({ archived }) => !(onChoose && archived));
-  const options = matchNames(places, query).slice(0, maxOptions);
+  const { options, isSettled } = useOptions(query, { withArchived: !onChoose });
   const selected = Math.max(
     0,
     options.findIndex(({ id }) => id === selectedId),
   );
-  const choose = (option?: Option) => {
-    if (!option) return;
-    modals.closeAll();
-    if (onChoose) onChoose(option);
-    else option.go();
+  const choose = async (option?: Option) => {
+    if (isLoading) return;
+    if (!option) return setEntered(undefined);
+    if (onChoose) {
+      modals.closeAll();
+      return onChoose(option);
+    }
+    setEntered(query);
+    setLoading(true);
+    const id = await option.load().catch(showError);
+    const typed = input.current?.value; // undefined if the user has closed the dialog
+    if (id && typed?.startsWith(query)) return arrive(id, typed.slice(query.length));
+    setEntered(undefined);
+    setLoading(false);
+  };
+  const chooseSelected = useEffectEvent(() => void choose(options[selected]));
+  const isWaiting = entered !== undefined && !isLoading;
+  const hasOptions = options.length > 0;
+  useEffect(() => {
+    if (!isWaiting || !(isSettled || hasOptions)) return;
+    const timer = setTimeout(chooseSelected, isSettled ? 0 : patienceMs);
+    return () => clearTimeout(timer);
+  }, [isWaiting, isSettled, hasOptions]);
+  const enter = () => {
+    if (entered !== undefined) return;
+    const option = options[selected];
+    const isExact = option && matcher(query)(option.name) === Match.Whole;
+    if (isSettled || isExact || selectedId || !query) void choose(option);
+    else setEntered(query);
   };
   const move = (offset: number) => setSelectedId(options.at((selected + offset) % options.length)?.id ?? "");
   const handleKey = (event: KeyboardEvent) => {
     if (event.key === "ArrowDown") move(1);
     else if (event.key === "ArrowUp") move(-1);
-    else if (event.key === "Enter") choose(options[selected]);
+    else if (event.key === "Enter") enter();
     else return;
     event.preventDefault();
   };
   return (
     <Stack gap="xs">
       <TextInput
+        ref={input}
         role="combobox"
         aria-label="Channel or person"
         aria-expanded={options.length > 0}
@@ -106,9 +159,12 @@ export function Switcher({ onChoose }: { onChoose?(recipient: Recipient): void }
         placeholder="Type the name of a channel or person"
         autoComplete="off"
         leftSection={<Search />}
-        value={query}
-        onChange={(event) => {
-          setQuery(event.target.value);
+        rightSection={entered !== undefined && <Loader size="xs" role="progressbar" aria-label="Opening" />}
+        value={text}
+        onChange={({ target: { value } }) => {
+          setText(value);
+          if (entered !== undefined && value.startsWith(entered)) return;
+          setEntered(undefined);
           setSelectedId("");
         }}
         onKeyDown={handleKey}
@@ -139,7 +195,7 @@ export function Switcher({ onChoose }: { onChoose?(recipient: Recipient): void }
       </div>
       {options.length === 0 && (
         <Text role="status" c="dimmed" ta="center" py="md">
-          No channel or person has that name.
+          {isSettled ? "No channel or person has that name." : "Searching…"}
         </Text>
       )}
     </Stack>

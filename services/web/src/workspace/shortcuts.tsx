@@ -3,6 +3,7 @@ import { useWindowEvent } from "@mantine/hooks";
 import { modals } from "@mantine/modals";
 import { Fragment } from "react";
 import { navigate } from "wouter/use-hash-location";
+import { openSearch } from "../chat/Search";
 import { type Channel, channelPath } from "../state/channels";
 import { unreadIn } from "../state/unread";
 import { openDialog } from "../ui/actions";
@@ -79,7 +80,7 @@ export function useShortcuts() {
   };
   const actions: Record<string, () => void> = {
     "Mod+K": openSwitcher,
-    "Mod+Shift+F": () => navigate("/search"),
+    "Mod+Shift+F": openSearch,
     "Mod+/": openShortcuts,
     "Alt+ArrowUp": () => step(-1),
     "Alt+ArrowDown": () => step(1),
@@ -89,6 +90,8 @@ export function useShortcuts() {
   useWindowEvent("keydown", (event) => {
     const action = actions[shortcutOf(event)];
     if (!action || (event.target as HTMLElement).isContentEditable) return; // the workflow editor has its own
+    // Another channel's message box would take the focus from behind the dialog.
+    if (event.altKey && document.querySelector("[aria-modal=true]")) return;
     event.preventDefault();
     action();
   });
