@@ -1,69 +1,45 @@
-import { FileInput, Group, Stack, Text, Textarea, TextInput, UnstyledButton } from "@mantine/core";
+import { Button, Group, Menu, Stack, Text, UnstyledButton } from "@mantine/core";
+import { useForceUpdate, useInterval } from "@mantine/hooks";
 import { modals } from "@mantine/modals";
+import { Clock, Ellipsis } from "lucide-react";
 import { npubEncode } from "nostr-tools/nip19";
+import { useState } from "react";
 import { navigate } from "wouter/use-hash-location";
-import { upload } from "../relay/media";
+import { now } from "../relay/events";
 import { me } from "../relay/session";
 import { describeStatus, useAgentStatus, useOwner } from "../state/agents";
 import { channelPath, openConversation } from "../state/channels";
-import {
-  currentKey,
-  saveProfile,
-  useCurrentStanding,
-  useIsGuest,
-  usePeople,
-  useProfile,
-  useRole,
-} from "../state/people";
+import { currentKey, useCurrentStanding, useIsGuest, usePeople, useProfile, useRole } from "../state/people";
 import { usePresence } from "../state/presence";
 import { useStatus } from "../state/status";
-import { ActionButton, CopyField, openDialog, openForm } from "../ui/actions";
+import { ActionButton, CopyField, IconButton, openDialog } from "../ui/actions";
 import { describeUntil, StatusLine } from "../ui/emoji";
 import { humanize } from "../ui/format";
 import { Avatar, Person } from "../ui/people";
+import { openEditProfile } from "./editProfile";
 import { LostKeyButton } from "./LostKey";
-
-export function openEditProfile() {
-  const profile = usePeople.getState().profiles[me()];
-  let file: File | null = null;
-  openForm({
-    title: "Edit profile",
-    body: (
-      <>
-        <TextInput
-          name="name"
-          label="Name"
-          defaultValue={profile?.shown?.name || (profile?.event && profile.name)}
-          readOnly={profile?.shown?.from_provider}
-          description={profile?.shown?.from_provider && "Your name comes from your company account."}
-          maxLength={80}
-          required
-          data-autofocus
-        />
-        <Textarea name="about" label="About" defaultValue={profile?.about} />
-        <FileInput
-          label="Picture"
-          placeholder="Choose an image"
-          accept="image/png,image/jpeg"
-          onChange={(chosen) => {
-            file = chosen;
-          }}
-        />
-      </>
-    ),
-    submit: "Save",
-    onSubmit: async (field) => {
-      const picture = file && { picture: (await upload(file)).url };
-      await saveProfile({ name: field("name"), about: field("about"), ...picture });
-    },
-  });
-}
+import { timeIn } from "./localTime";
 
 export const openProfile = (pubkey: string) =>
-  openDialog("Profile", <ProfileCard pubkey={currentKey(pubkey)} />);
+  openDialog("Profile", <ProfileCard key={pubkey} pubkey={currentKey(pubkey)} />);
+
+const clockTickMs = 5000;
+
+function LocalTime({ zone }: { zone?: string }) {
+  useInterval(useForceUpdate(), clockTickMs, { autoInvoke: true });
+  const time = timeIn(zone, now());
+  if (!time) return null;
+  return (
+    <Group gap={6} c="dimmed" wrap="nowrap">
+      <Clock />
+      <Text>{`Local time: ${time}`}</Text>
+    </Group>
+  );
+}
 
 function ProfileCard({ pubkey }: { pubkey: string }) {
-  const { name, about, shown } = useProfile(pubkey);
+  const { name, about, shown, timeZone } = useProfile(pubkey);
+  const [showsKey, setShowsKey] = useState(false);
   const { relayKey, retired } = usePeople();
   const owner = useOwner(pubkey);
   const role = useRole(pubkey);
@@ -88,12 +64,22 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
     <Stack>
       <Group wrap="nowrap">
         <Avatar pubkey={pubkey} size={64} />
-        <div>
+        <Stack gap={0} flex={1} miw={0}>
           <Text size="lg" fw={650}>
-            {name}
+            <bdi>{name}</bdi>
           </Text>
           <Text c="dimmed">{pubkey === relayKey ? "Posts on behalf of workflows" : status}</Text>
-        </div>
+        </Stack>
+        <Menu width={200}>
+          <Menu.Target>
+            <IconButton icon={Ellipsis} label="Profile menu" />
+          </Menu.Target>
+          <Menu.Dropdown>
+            <Menu.Item onClick={() => setShowsKey(!showsKey)}>
+              {showsKey ? "Hide public key" : "Show public key"}
+            </Menu.Item>
+          </Menu.Dropdown>
+        </Menu>
       </Group>
       {shown?.borrowed && <Text data-tone="bad">Someone else in this community had this name first.</Text>}
       {ownWords && (
@@ -104,7 +90,8 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
           </Text>
         </Text>
       )}
-      {about && <Text>{about}</Text>}
+      {about && <Text dir="auto">{about}</Text>}
+      {!hasLeft && <LocalTime zone={timeZone} />}
       {owner && (
         <Group gap="xs" wrap="nowrap">
           <Text c="dimmed" flex="none">
@@ -115,7 +102,12 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
           </UnstyledButton>
         </Group>
       )}
-      <CopyField label="Public key" value={npubEncode(pubkey)} />
+      {showsKey && <CopyField label="Public key" value={npubEncode(pubkey)} />}
+      {pubkey === me() && (
+        <Button variant="default" onClick={openEditProfile}>
+          Edit profile
+        </Button>
+      )}
       {pubkey === me() && (shown?.borrowed || (!role && !isGuest)) && <LostKeyButton />}
       {pubkey !== me() && pubkey !== relayKey && !isGuest && !imported && !hasLeft && (
         <ActionButton size="sm" variant="filled" action={showConversation}>

@@ -30,6 +30,8 @@ export interface Profile {
   about?: string;
   /** The blob name of the picture's thumbnail. Pictures on other servers are never loaded. */
   picture?: string;
+  /** The time zone that the user shares. It is their own text, and may name no zone. */
+  timeZone?: string;
   /** Whether the profile says that it is automated (NIP-24). */
   bot?: boolean;
   event?: Event;
@@ -69,6 +71,7 @@ function parseProfile(event: Event): Profile {
     pubkey: event.pubkey,
     name: (text("display_name") || text("name") || unnamed(event.pubkey)).slice(0, 80),
     about: text("about").slice(0, 4000),
+    timeZone: text("timezone").slice(0, 64),
     bot: fields.bot === true,
     picture: hash && `${hash}.thumb.jpg`,
     event,

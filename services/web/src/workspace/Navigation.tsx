@@ -11,7 +11,7 @@ import {
   useState,
 } from "react";
 import { AccountMenu } from "../account/AccountMenu";
-import { openEditProfile } from "../account/profile";
+import { openEditProfile } from "../account/editProfile";
 import { ChannelIcon } from "../chat/ChannelLabel";
 import { openCreateChannel, openNewConversation } from "../chat/channelDialogs";
 import { useHasDraft } from "../chat/useDraft";
