@@ -165,13 +165,13 @@ export async function openAdmin(page: Page, name: string) {
 export async function join(page: Page, invite: string, name: string, { backup = true } = {}) {
   await page.goto(invite);
   await field(page, "Your name").fill(name);
-  await button(page, "Create account").click();
-  if (backup) await page.getByLabel("I have saved my key").check();
-  await button(page, backup ? "Continue" : "Do this later, from the account menu").click();
   await expect(page.getByText("Be kind")).toBeVisible();
   await page.getByLabel("I accept these terms").check();
   await button(page, "Accept invite").click();
-  await expect(page.getByRole("heading", { level: 1 })).not.toHaveText(/^Join /);
+  if (backup) await page.getByLabel("I have saved my key").check();
+  await button(page, backup ? "Continue" : "Do this later, from the account menu").click();
+  await expect(page).not.toHaveURL(/invite/);
+  await expect(page.getByRole("heading", { level: 1 })).toBeVisible();
 }
 
 export const phone = { viewport: { width: 390, height: 820 }, hasTouch: true, isMobile: true };

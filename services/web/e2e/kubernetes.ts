@@ -13,10 +13,9 @@ const timeout = 120_000;
 async function openAgentsAsOwner(page: Page, link = "") {
   await page.goto(link);
   await field(page, "Your name").fill("Maya");
-  await button(page, "Create account").click();
+  await button(page, "Accept invite").click();
   await page.getByLabel("I have saved my key").check();
   await button(page, "Continue").click();
-  await button(page, "Accept invite").click();
   await openScreen(page, "Agents");
 }
 

@@ -26,12 +26,14 @@ test("the sign-up screens are accessible", async ({ owner, newPage }) => {
   await check(page, "sign-in", "You're invited");
   await field(page, "Your name").fill("Sam");
   await page.keyboard.press("Enter");
+  await expect(page.getByLabel("I accept"), "the terms are required").toBeFocused();
+  await page.getByLabel("I accept").check();
+  await expect(button(page, "Browser extension")).toBeHidden();
+  await button(page, "Accept invite").click();
   await check(page, "backup", "Back up your key");
   await page.getByRole("checkbox").check();
-  await button(page, "Continue").click();
-  await page.getByLabel("I accept").check();
   await owner.publish(Kind.RelayRemoveMember, { p: admin.pubkey }); // which ends the invite
-  await button(page, "Accept invite").click();
+  await button(page, "Continue").click();
   await check(page, "join", "This invite is not valid");
   await link(page, "Not now").click();
   await check(page, "no-access", "You don't have access");

@@ -50,10 +50,9 @@ async function readInvite(output: Readable): Promise<string> {
 async function signUp(page: Page, invite: string) {
   await page.goto(invite);
   await field(page, "Your name").fill("Sam Okafor");
-  await button(page, "Create account").click();
+  await button(page, "Accept invite").click();
   await page.getByLabel("I have saved my key").check();
   await button(page, "Continue").click();
-  await button(page, "Accept invite").click();
 }
 
 /** Sorts the busiest channels into a section, and catches up with the others. */

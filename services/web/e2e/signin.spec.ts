@@ -4,7 +4,8 @@ import { decrypt, encrypt, getConversationKey } from "nostr-tools/nip44";
 import { type EventTemplate, finalizeEvent } from "nostr-tools/pure";
 import { bytesToHex } from "nostr-tools/utils";
 import { Client } from "../demo/client";
-import { button, openAs, submitDialog, test } from "./fixtures";
+import { check } from "./check";
+import { button, join, openAs, submitDialog, test } from "./fixtures";
 
 /** Acts as a relay with a NIP-46 signer behind it. */
 function serveSigner(socket: WebSocketRoute, { secret, pubkey }: Client) {
@@ -50,6 +51,7 @@ test("every kind of signer works, and the key never reaches the relay", async ({
     nsecEncode(user.secret),
     `bunker://${user.pubkey}?relay=wss://signer.localhost`,
   ]) {
+    await button(page, "I already use Nostr").click();
     await button(page, "Key or remote signer").click();
     await submitDialog(page, "Sign in", { "Secret key or bunker URL": credentials });
     await expect(page.getByTitle("Account")).toContainText("CarolOnline");
@@ -57,6 +59,7 @@ test("every kind of signer works, and the key never reaches the relay", async ({
     await page.getByRole("menuitem", { name: "Sign out" }).click();
     await submitDialog(page, "Sign out");
   }
+  await button(page, "I already use Nostr").click();
   await button(page, "Browser extension").click();
   await expect(page.getByTitle("Account")).toContainText("CarolOnline");
 
@@ -76,4 +79,27 @@ test("a second tab follows a sign-in, so it cannot overwrite the key", async ({ 
   await expect(button(first, "Create account")).toBeVisible();
   await openAs(await first.context().newPage(), user);
   await expect(first.getByTitle("Account")).toContainText("Carol");
+});
+
+test("an invite takes two screens, with a new key or with one's own", async ({ owner, newPage }) => {
+  const { url } = await owner.post<{ url: string }>("/api/invites", {});
+  const newcomer = await newPage();
+  const titles = new Set<string>();
+  await newcomer.exposeFunction("noteTitle", (title: string) => title && titles.add(title));
+  await newcomer.addInitScript(`new MutationObserver(() =>
+    noteTitle(document.querySelector(".welcome h1")?.textContent)).observe(document, { subtree: true, childList: true })`);
+  await join(newcomer, url, "Sam");
+  await expect(newcomer.getByTitle("Account")).toContainText("SamOnline");
+  expect([...titles]).toEqual(["You're invited to Test team", "Back up your key"]);
+
+  const page = await newPage();
+  await page.goto(url);
+  await button(page, "Use your saved key").click();
+  await submitDialog(page, "Sign in", {
+    "Secret key or bunker URL": nsecEncode(new Client(owner.origin).secret),
+  });
+  await check(page, "join-signed-in", "Join Test team");
+  await page.getByLabel("I accept these terms").check();
+  await button(page, "Accept invite").click();
+  await expect(page.getByTitle("Account")).toContainText("Online");
 });

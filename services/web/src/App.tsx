@@ -1,7 +1,7 @@
 import { useRoute } from "wouter";
 import { FinishingSignIn } from "./account/CompanySignIn";
 import type { SigningIn } from "./account/company";
-import { IfInviteWorks, Join } from "./account/Join";
+import { Invite } from "./account/Invite";
 import { SignIn } from "./account/SignIn";
 import { PairingPage } from "./pairing";
 import { useSession } from "./relay/session";
@@ -25,19 +25,16 @@ export function App({ signingIn }: { signingIn?: SigningIn }) {
 function Screen({ community }: { community: Community | null }) {
   const signedIn = useSession((session) => Boolean(session.pubkey));
   const [pairing] = useRoute("/pair/*");
-  const [invited, invite] = useRoute("/invite/:code");
+  const [, invite] = useRoute("/invite/:code");
   const [approving] = useRoute("/device");
   const [consenting] = useRoute("/authorize/*");
   const [lost] = useRoute("/recover");
   const recovering = useSession((session) => session.recovering);
   if (community && (lost || recovering)) return <Recovery />;
   if (!signedIn && pairing) return <PairingPage />;
-  if (!signedIn) {
-    const screen = <SignIn community={community} invited={invited} />;
-    return invite ? <IfInviteWorks code={invite.code}>{screen}</IfInviteWorks> : screen;
-  }
+  if (community && invite) return <Invite key={invite.code} code={invite.code} community={community} />;
+  if (!signedIn) return <SignIn community={community} />;
   if (!community) return <Operator />;
-  if (invite) return <Join code={invite.code} />;
   if (approving) return <ApproveDevice />;
   if (consenting) return <ApproveAssistant />;
   return <Workspace relayKey={community.self ?? ""} />;

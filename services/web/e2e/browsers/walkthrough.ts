@@ -63,11 +63,11 @@ async function walk(browser: Browser, owner: Client) {
 
   await test.step("join", async () => {
     await browser.open(invite.href);
-    await browser.type("//input[@name = 'name']", "Sam\n");
-    await browser.click("//label[. = 'I have saved my key']");
-    await browser.click(button("Continue"));
+    await browser.type("//input[@name = 'name']", "Sam");
     await browser.click("//label[. = 'I accept these terms']");
     await browser.click(button("Accept invite"));
+    await browser.click("//label[. = 'I have saved my key']");
+    await browser.click(button("Continue"));
   });
 
   await test.step("send", async () => {

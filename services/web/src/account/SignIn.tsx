@@ -1,8 +1,8 @@
-import { Button, Checkbox, Divider, Text, TextInput } from "@mantine/core";
+import { Anchor, Button, Checkbox, Divider, Stack, Text, TextInput } from "@mantine/core";
 import { KeyRound, Puzzle, QrCode } from "lucide-react";
 import { generateSecretKey } from "nostr-tools/pure";
 import { bytesToHex } from "nostr-tools/utils";
-import { useState } from "react";
+import { type ReactNode, useState } from "react";
 import { openPairing } from "../pairing";
 import { parseCredentials, signIn } from "../relay/session";
 import { type Community, useCommunityName, useIsUnnamed } from "../state/community";
@@ -16,43 +16,74 @@ import { KeyBackup } from "./KeyBackup";
 import { LostKeyButton } from "./LostKey";
 
 /** The sign-in screen. community is null on an operator host, where new keys are useless. */
-export function SignIn({ community, invited }: { community: Community | null; invited: boolean }) {
-  const communityName = useCommunityName();
-  const unnamed = useIsUnnamed();
+export function SignIn({ community }: { community: Community | null }) {
   const [name, setName] = useState<string>();
   if (!community) {
     return (
       <Welcome title="Apiary operator" subtitle="Sign in with one of this relay's operator keys.">
-        <ExistingAccount />
+        <Signers />
       </Welcome>
     );
   }
-  if (name !== undefined) return <NewKey name={name} />;
+  return name === undefined ? (
+    <SignInChoices community={community} onCreate={setName} />
+  ) : (
+    <NewKey name={name} />
+  );
+}
+
+interface NewAccountProps {
+  /** Set for an invite. It is the part of the form in which a newcomer accepts the join policy. */
+  terms?: ReactNode;
+  onCreate(name: string): void;
+}
+
+/** Offers a new account first, then the ways back into an existing one, and then Nostr's signers. */
+export function SignInChoices({ community, terms, onCreate }: NewAccountProps & { community: Community }) {
+  const name = useCommunityName();
+  const unnamed = useIsUnnamed();
+  const [usesNostr, setUsesNostr] = useState(false);
+  const greeting = terms ? `You're invited to ${name}` : `Welcome to ${name}`;
   return (
     <Welcome
-      title={
-        unnamed ? "Welcome to Apiary" : `${invited ? "You're invited to" : "Welcome to"} ${communityName}`
-      }
+      title={unnamed ? "Welcome to Apiary" : greeting}
       subtitle={community.description || "A workspace for your team and its agents."}
     >
-      <NewAccount invited={invited} onCreate={setName} />
-      <Divider label="or sign in with" />
-      <ExistingAccount />
-      <Button variant="default" mt={-6} leftSection={<QrCode />} onClick={() => openPairing()}>
-        Another device
-      </Button>
-      <LostKeyButton />
+      <NewAccount terms={terms} onCreate={onCreate} />
+      <Divider label="or sign in" />
+      <Stack gap="xs">
+        <Button variant="default" leftSection={<KeyRound />} onClick={openCredentials}>
+          Use your saved key
+        </Button>
+        <Button variant="default" leftSection={<QrCode />} onClick={() => openPairing()}>
+          Use another device
+        </Button>
+        <LostKeyButton />
+      </Stack>
+      <Anchor component="button" size="sm" aria-expanded={usesNostr} onClick={() => setUsesNostr(!usesNostr)}>
+        I already use Nostr
+      </Anchor>
+      {usesNostr && <Signers />}
     </Welcome>
   );
 }
 
-/** Creates a key, offers a backup and signs in. recovering is set if the key is to replace a lost one. */
-export function NewKey({ name, recovering }: { name: string; recovering?: boolean }) {
+interface NewKeyProps {
+  name: string;
+  /** Set if the key is to replace a lost one. */
+  recovering?: boolean;
+  /** The screen stays busy until it resolves. */
+  onSignIn?(): Promise<unknown>;
+}
+
+/** Creates a key, offers a backup and signs in. */
+export function NewKey({ name, recovering, onSignIn }: NewKeyProps) {
   const [secret] = useState(() => bytesToHex(generateSecretKey()));
-  const enter = (backedUp: boolean) => signIn({ type: "key", secret }, { name, backedUp, recovering });
+  const enter = (backedUp: boolean) =>
+    signIn({ type: "key", secret }, { name, backedUp, recovering }).then(onSignIn);
   return (
     <Welcome
-      title={`Back up your ${recovering ? "new key" : "key"}`}
+      title={recovering ? "Back up your new key" : "Back up your key"}
       subtitle="It takes the place of a password."
     >
       <Form submit="Continue" onSubmit={() => enter(true)}>
@@ -67,7 +98,7 @@ export function NewKey({ name, recovering }: { name: string; recovering?: boolea
 }
 
 /** Offers company sign-in if it provides a key, and a new key unless that would be of no use. */
-function NewAccount({ invited, onCreate }: { invited: boolean; onCreate(name: string): void }) {
+function NewAccount({ terms, onCreate }: NewAccountProps) {
   const { data, error } = useSignInInfo();
   if (!data && !error) return <Loading />;
   const escrow = data?.escrow;
@@ -77,11 +108,11 @@ function NewAccount({ invited, onCreate }: { invited: boolean; onCreate(name: st
   return (
     <>
       {escrow && <CompanyButton link={false} />}
-      {escrow && offersKey && <Divider label={invited ? "or accept without one" : "or"} />}
+      {escrow && offersKey && <Divider label={terms ? "or accept without one" : "or"} />}
       {isReturning && <SignInAgain />}
       {offersKey && (
         <Form
-          submit="Create account"
+          submit={terms ? "Accept invite" : "Create account"}
           button={escrow || isReturning ? { variant: "default" } : {}}
           onSubmit={(field) => onCreate(field("name"))}
         >
@@ -93,6 +124,7 @@ function NewAccount({ invited, onCreate }: { invited: boolean; onCreate(name: st
             required
             autoFocus={!escrow && !isReturning}
           />
+          {terms}
         </Form>
       )}
       {offersKey && (
@@ -139,15 +171,15 @@ export function openCredentials() {
   });
 }
 
-function ExistingAccount() {
+function Signers() {
   return (
-    <>
+    <Stack gap="xs">
       <ActionButton size="sm" leftSection={<Puzzle />} action={() => signIn({ type: "extension" })}>
         Browser extension
       </ActionButton>
-      <Button variant="default" mt={-6} leftSection={<KeyRound />} onClick={openCredentials}>
+      <Button variant="default" leftSection={<KeyRound />} onClick={openCredentials}>
         Key or remote signer
       </Button>
-    </>
+    </Stack>
   );
 }
