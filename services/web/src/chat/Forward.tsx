@@ -9,9 +9,9 @@ import { focusDraftLater } from "./typing";
 import { updateDraft } from "./useDraft";
 
 /** Puts a message's card into a recipient's message box, and goes there. It returns the channel's ID. */
-async function forward(message: string, { id, person }: Recipient): Promise<string> {
+async function forward(message: string, { id, person }: Recipient, note: string): Promise<string> {
   const channel = id === person ? await openConversation([person]) : id;
-  updateDraft(channel, () => ({ quote: message }));
+  updateDraft(channel, ({ text }) => ({ quote: message, text: text + note }));
   showScope(channel);
   return channel;
 }
@@ -25,7 +25,11 @@ export function openForward(message: string) {
       <Boundary>
         <Stack gap="xs">
           <Text c="dimmed">You can add a note before you send it.</Text>
-          <Switcher onChoose={(recipient) => focusDraftLater(forward(message, recipient)).catch(showError)} />
+          <Switcher
+            onChoose={(recipient, note) =>
+              focusDraftLater(forward(message, recipient, note)).catch(showError)
+            }
+          />
         </Stack>
       </Boundary>
     ),

@@ -29,7 +29,7 @@ export function insertText(
 ) {
   input.focus();
   input.setSelectionRange(start, end);
-  if (text.split("\n").length > maxTypedLines) pasteText(input, text);
+  if (input instanceof HTMLTextAreaElement && text.split("\n").length > maxTypedLines) pasteText(input, text);
   else document.execCommand("insertText", false, text);
 }
 

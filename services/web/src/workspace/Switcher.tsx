@@ -94,7 +94,7 @@ function arrive(id: string, text: string) {
  * passes on what is typed meanwhile. That text would otherwise go to the channel that the user is leaving.
  * With onChoose, it finds a recipient, and goes nowhere.
  */
-export function Switcher({ onChoose }: { onChoose?(recipient: Recipient): void }) {
+export function Switcher({ onChoose }: { onChoose?(recipient: Recipient, typed: string): void }) {
   const listId = useId();
   const input = useRef<HTMLInputElement>(null);
   const [text, setText] = useState("");
@@ -114,7 +114,7 @@ export function Switcher({ onChoose }: { onChoose?(recipient: Recipient): void }
     if (!option) return setEntered(undefined);
     if (onChoose) {
       modals.closeAll();
-      return onChoose(option);
+      return onChoose(option, text.slice(query.length));
     }
     setEntered(query);
     setLoading(true);
