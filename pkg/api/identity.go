@@ -20,7 +20,7 @@ var (
 	})
 
 	// LookUpNames returns the name to show for each key that has a name or a standing. A guest gets only the keys
-	// that share a channel with it, and a token that is limited to channels gets none.
+	// that share a channel with it, and a token that is limited to channels only those in its channels.
 	LookUpNames = define[NameLookup, NameList](Route{
 		Pattern: "POST /api/names", Service: Ingest, Caller: Member, Scopes: []string{ScopeMessagesRead},
 		MaxBody: 64 << 10, ReadOnly: true,

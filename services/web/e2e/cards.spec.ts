@@ -68,16 +68,17 @@ test("private, deleted and erased sources look alike, and a page's cards share a
   await expect(link(page, "source 0.")).toBeVisible();
   expect(requests).toBe(1);
 
+  const mentions = page.getByRole("region", { name: /mentions$/i }); // read or unread
   await link(page, "Inbox").click();
-  await expect(pane(page, "Mentions").locator(".quote")).toHaveText(alike);
+  await expect(mentions.locator(".quote")).toHaveText(alike);
   await page.goto(`${owner.origin}/#/search/q=probe`);
   await expect(page.locator("a.card .quote")).toHaveText(alike);
 
   await owner.publish(Kind.PutUser, { h: "secret", p: sam.pubkey });
   await link(page, "Inbox").click();
-  await expect(link(pane(page, "Mentions"), "classified edit")).toContainText(/Maya.*#secret/);
+  await expect(link(mentions, "classified edit")).toContainText(/Maya.*#secret/);
   await owner.publish(Kind.RemoveUser, { h: "secret", p: sam.pubkey });
-  await expect(pane(page, "Mentions").locator(".quote")).toHaveText(alike);
+  await expect(mentions.locator(".quote")).toHaveText(alike);
 });
 
 test("a quote, a forward, a link and a reply in the channel show one card", async ({ owner, newPage }) => {

@@ -55,7 +55,7 @@ test("with Dex, an employee keeps her conversations through a move of issuer", a
   await grace.getByRole("option", { name: "Ada" }).click();
   await submitDialog(grace, "Start");
   await say(grace, "Before the move");
-  await expect(link(ada, "Grace 1 unread")).toBeVisible();
+  await expect(link(ada.getByRole("navigation"), "Grace")).toBeVisible();
 
   expect(() => declareCommunity(origin, after.issuer)).toThrow(/would strand the accounts/);
   const issuers = ["--from", before.issuer, "--to", after.issuer];

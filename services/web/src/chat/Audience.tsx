@@ -6,9 +6,15 @@ import { Name } from "../ui/people";
 import { Series } from "../ui/Series";
 import { openChannelMembers } from "./ChannelMembers";
 
+interface AudienceProps extends PropsWithChildren {
+  channel: Channel;
+  /** The screen also loads a page of the channel, which has its people's standing. */
+  inPage?: boolean;
+}
+
 /** Says above an editor that guests will read the text, or who will not. It omits the editor if nobody will. */
-export function Audience({ channel, children }: PropsWithChildren<{ channel: Channel }>) {
-  useCurrentStanding(channel.peers, { inPage: true });
+export function Audience({ channel, inPage, children }: AudienceProps) {
+  useCurrentStanding(channel.peers, { inPage });
   const peers = useProfiles(channel.peers);
   const isGuest = useIsGuest();
   const left = peers.filter(({ shown }) => shown?.standing === "deactivated");

@@ -70,7 +70,7 @@ export function ChannelView({ id, thread, message }: ChannelViewProps) {
         {channel.type === "direct" && !thread && <AgentWork channel={id} />}
         <Boundary inline>
           {!ranking && (
-            <Audience channel={channel}>
+            <Audience channel={channel} inPage>
               <Composer channel={channel} />
             </Audience>
           )}
@@ -100,7 +100,7 @@ function Thread({ channel, thread, message }: { channel: Channel; thread: string
       </Boundary>
       <AgentWork channel={channel.id} thread={thread} />
       <Boundary inline>
-        <Audience channel={channel}>
+        <Audience channel={channel} inPage>
           <Composer channel={channel} thread={thread} />
         </Audience>
       </Boundary>

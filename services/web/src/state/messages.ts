@@ -22,8 +22,8 @@ import {
 
 export const typingTimeoutMs = 6000;
 
-/** The relay's default limit is 2,048. */
-const maxChannelsPerSubscription = 2000;
+/** The relay's default limit is 2,048, and it counts a channel in each of the two filters. */
+const maxChannelsPerSubscription = 1000;
 
 /** The number of channels and threads that stay loaded after they have left the screen. */
 export const maxCached = 12;
