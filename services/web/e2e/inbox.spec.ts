@@ -59,6 +59,8 @@ test("a member of the demo's 30 channels reads, answers and clears 12 in the inb
     await expect(cards(page)).toHaveCount(11);
     await expect(page).toHaveTitle(/Inbox/);
     await check(page, "inbox-beside", "Which label is clearer");
+    await page.keyboard.press("Alt+ArrowDown");
+    await expect(page).toHaveURL(/#\/inbox\/channels\/team-finance$/);
     await card(page, "project-receipts").getByText("Who has an hour").click();
     await act(message(region(page, "Channel"), "Who has an hour"), "Reply in thread");
     await say(region(page, "Thread"), "I do");

@@ -2,14 +2,15 @@ import { Group, Kbd, Stack, Text } from "@mantine/core";
 import { useWindowEvent } from "@mantine/hooks";
 import { modals } from "@mantine/modals";
 import { Fragment } from "react";
-import { navigate } from "wouter/use-hash-location";
+import { useRoute } from "wouter";
 import { openSearch } from "../chat/Search";
-import { type Channel, channelPath } from "../state/channels";
+import type { Channel } from "../state/channels";
+import { channelRoute, showScope } from "../state/links";
 import { unreadIn } from "../state/unread";
 import { openDialog } from "../ui/actions";
 import { shortcutOf } from "../ui/keys";
 import { Switcher } from "./Switcher";
-import { useCurrentChannelId, useOnlyUnread, useSidebar } from "./sidebar";
+import { useOnlyUnread, useSidebar } from "./sidebar";
 
 /** Returns the label of the key that shortcuts use on this platform. */
 export const modifierKey = () => (/Mac|iPhone|iPad/.test(navigator.userAgent) ? "⌘" : "Ctrl");
@@ -66,7 +67,7 @@ export function openShortcuts() {
 /** Installs the shortcuts that work on every screen, including in text fields. */
 export function useShortcuts() {
   const sections = useSidebar();
-  const currentId = useCurrentChannelId();
+  const currentId = useRoute<{ id: string }>(channelRoute)[1]?.id; // it can be beside the inbox
   const step = (offset: number, unreadOnly = false) => {
     const isActive = ({ id }: Channel) => id === currentId || unreadIn({ channel: id })?.unread;
     const shown = sections.flatMap(({ channels, occasional }) => [
@@ -76,7 +77,7 @@ export function useShortcuts() {
     const listed = unreadOnly || useOnlyUnread.getState().on ? shown.filter(isActive) : shown;
     const at = listed.findIndex(({ id }) => id === currentId);
     const next = listed.at(Math.max(-1, at + offset) % listed.length);
-    if (next) navigate(channelPath(next.id));
+    if (next) showScope(next.id);
   };
   const actions: Record<string, () => void> = {
     "Mod+K": openSwitcher,
