@@ -75,7 +75,7 @@ test("a payload that the app cannot read or does not understand is never replace
     const { relay, addDevice } = setUp(text);
     const before = relay.stored;
     const { document } = addDevice(text !== JSON.stringify(plain));
-    await assert.rejects(document.change(addSection("n", "New", "b")), /cannot change|cannot decrypt/, text);
+    await assert.rejects(document.change(addSection("n", "New", "b")), /Apiary cannot change/, text);
     assert.equal(relay.stored, before);
   }
 });

@@ -40,6 +40,12 @@ export const isFirstVersion = (payload: unknown, ...fields: string[]): payload i
   payload.version === 1 &&
   Object.keys(payload).every((key) => key === "version" || fields.includes(key));
 
+/** A cipher's own error, such as "invalid MAC", does not tell the user what became of their change. */
+function refuseUnreadable(cause: unknown): never {
+  const reason = cause instanceof Error ? cause.message : "";
+  throw new Error(`Apiary cannot change this setting, because it could not read it. ${reason}`, { cause });
+}
+
 /** Applies each change to the relay's latest version, and never replaces one that it cannot read. */
 export class PrivateDocument<T extends Payload> {
   #latest?: Event;
@@ -109,7 +115,7 @@ export class PrivateDocument<T extends Payload> {
     const previous = this.#latest;
     const changes = this.#missing().concat(change ?? []);
     if (changes.length === 0) return;
-    const before = previous ? await this.#open(previous) : this.format.empty;
+    const before = previous ? await this.#open(previous).catch(refuseUnreadable) : this.format.empty;
     if (!this.format.accepts(before))
       throw new Error("Another app has saved this setting in a format that Apiary cannot change.");
     const after = changes.reduce((payload, apply) => apply(payload), before);
