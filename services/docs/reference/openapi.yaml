@@ -759,7 +759,7 @@ paths:
       operationId: LookUpNames
       tags: [identity]
       summary: Returns the name to show for each key that has a name or a standing
-      description: 'A guest gets only the keys that share a channel with it, and a token that is limited to channels gets none. Caller: member. Maximum body: 64 KiB.'
+      description: 'A guest gets only the keys that share a channel with it, and a token that is limited to channels only those in its channels. Caller: member. Maximum body: 64 KiB.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/NameLookup'}}}

@@ -79,3 +79,18 @@ test("a member of 14 of 200 channels reloads with at most 15 requests and 500 ev
   expect(events).toBeGreaterThan(50);
   expect(events).toBeLessThanOrEqual(500);
 });
+
+test("a member of more channels than one subscription takes gets live messages", async ({
+  owner,
+  newPage,
+}) => {
+  const sam = await owner.addMember("Sam");
+  const channel = (i: number) => `channel-${String(i).padStart(4, "0")}`;
+  await times(1030, (i) => owner.publish(Kind.CreateChannel, { h: channel(i), name: channel(i) }));
+  const page = await openAs(await newPage(), owner);
+  await expect(page.getByText("No messages yet")).toBeVisible();
+  for (const h of [channel(1), channel(1029)]) {
+    await sam.publish(Kind.Chat, { h }, "Hello");
+    await expect(link(page, `${h} 1 unread`)).toBeAttached();
+  }
+});

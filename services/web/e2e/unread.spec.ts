@@ -93,6 +93,7 @@ test("a channel opens at the first unread message, and only what was on screen i
   });
 
   await test.step("unread follows arrival, not the sender's clock", async () => {
+    await go(page, "sales"); // a preview in the inbox marks nothing
     await owner.publish(Kind.Chat, { h }, "from the future", now() + 300);
     await expect(message(page, "from the future")).toBeInViewport();
     await expect.poll(() => stored(sam)).toBe(0);
