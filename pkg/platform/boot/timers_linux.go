@@ -29,7 +29,7 @@ func RelaxTimers() {
 	}
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0)
 	if currentTimerSlack() == timerSlack {
-		_ = syscall.Exec(program, os.Args, os.Environ()) //nolint:gosec,forbidigo // the same program and settings
+		_ = syscall.Exec(program, os.Args, os.Environ()) //nolint:gosec // the same program and settings
 	}
 }
 

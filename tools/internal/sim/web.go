@@ -348,7 +348,8 @@ func (w *Web) MarkRead(ctx context.Context, channel string, message nostr.ID) er
 
 // watchChannel follows a channel's typing and its agents' progress, in place of the previous channel's.
 func (w *Web) watchChannel(ctx context.Context, channel string) error {
-	ephemeral := Filter{"kinds": []nostr.Kind{nostr.KindTurnProgress, nostr.KindTyping}, "#h": []string{channel}, "limit": 0}
+	kinds := []nostr.Kind{nostr.KindTurnProgress, nostr.KindTyping}
+	ephemeral := Filter{"kinds": kinds, "#h": []string{channel}, "limit": 0}
 	if w.Version080 {
 		return w.watchChannel080(ctx, channel, ephemeral)
 	}

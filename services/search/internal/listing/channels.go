@@ -45,7 +45,8 @@ var (
 	// hasGuests needs guestsCTE. It reads the channel's members or the community's guests, whichever are fewer.
 	hasGuests = `CASE WHEN EXISTS (SELECT FROM guests OFFSET ch.member_count)
         THEN ` + anyActive(`SELECT m.pubkey `+membersOf("ch.id")+` AND `+access.Guest("@community", "m.pubkey")) + `
-        ELSE ` + anyActive(`SELECT g.pubkey FROM guests g WHERE `+access.InChannel("@community", "ch.id", "g.pubkey")) + `
+        ELSE ` + anyActive(`SELECT g.pubkey FROM guests g WHERE `+
+		access.InChannel("@community", "ch.id", "g.pubkey")) + `
     END`
 )
 

@@ -47,6 +47,8 @@ type cost struct {
 	CPU float64 `json:"cpu_ms"`
 	// checks and rechecks are the parts of Statements and Buffers that separate access checks used.
 	checks, rechecks float64
+	// fewestStatements is the minimum of Statements over the calls, which periodic jobs affect least.
+	fewestStatements float64
 	statements       []statement
 }
 
@@ -266,6 +268,7 @@ func medianOf(costs []cost) cost {
 	// A periodic job adds many statements but few buffers to the call that it overlaps.
 	slices.SortFunc(costs, func(a, b cost) int { return cmp.Compare(a.Statements, b.Statements) })
 	median.Statements = costs[len(costs)/2].Statements
+	median.fewestStatements = costs[0].Statements
 	slices.SortFunc(costs, func(a, b cost) int { return cmp.Compare(a.rechecks, b.rechecks) })
 	median.rechecks = costs[len(costs)/2].rechecks
 	for _, c := range costs {

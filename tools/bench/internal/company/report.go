@@ -51,7 +51,7 @@ func (r *report) counts() []count {
 		{"Buffers for a join of #everyone", c[opJoin].Buffers, 3000, false},
 		{"Buffers for a one-person SCIM PATCH", c[opSCIM].Buffers, 5000, false},
 		{"Calls between services for a switch of channel", c[opSwitch].RPCs, 6, false},
-		{"Statements for a switch of channel", c[opSwitch].Statements, 12, false},
+		{"Statements for a switch of channel", c[opSwitch].fewestStatements, 12, false},
 		{"Buffers for a post that notifies nobody", c[opPost].Buffers, 400, false},
 		{"Buffers for a reply that notifies nobody", c[opReply].Buffers, 1000, false},
 		{

@@ -378,7 +378,8 @@ SELECT EXISTS (SELECT FROM ingest.channel_members m CROSS JOIN ingest.channels_b
 	stmt.Uses("channel_members_pubkey"))
 
 var errOldRunner = fault.New(fault.Restricted,
-	"reload the web app, or sign in again to run an agent that reads more than you do").WithCode(errcode.RecentSignInRequired)
+	"reload the web app, or sign in again to run an agent that reads more than you do").
+	WithCode(errcode.RecentSignInRequired)
 
 // checkReach keeps an old session from gaining a private channel: whoever runs an agent reads what its turns read.
 func checkReach(ctx context.Context, tx *txn.Tx, agent nostr.PubKey) error {
