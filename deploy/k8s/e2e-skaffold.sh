@@ -62,6 +62,6 @@ k rollout status --timeout=5m deployment/apiary-fanout >/dev/null
 echo "the edit ran in a ready pod after $((SECONDS - edited)) s"
 await watching 2
 echo "Skaffold was watching again after $((SECONDS - edited)) s"
-[ "$(grep '^Building \[' "$work/dev.log" | xargs)" = "Building [apiary/fanout]... Building [apiary/apiary]..." ] ||
+[ "$(grep '^Building \[' "$work/dev.log" | sort | xargs)" = "Building [apiary/apiary]... Building [apiary/fanout]..." ] ||
 	fail "Skaffold built other images than fanout's and the one with all services"
 [ "$(staying "${all/fanout,/}")" = "$before" ] || fail "Skaffold replaced another service's pod"
