@@ -67,7 +67,7 @@ async function showInbox(page: Page) {
   await go(page, "Inbox");
   await link(page.getByRole("main"), "#team-platform").click();
   await page.locator(".page-body").evaluate((list) => list.scrollTo(0, 0));
-  await save(page, "inbox", "keeps a cart for a week");
+  await save(page, "inbox", "I will pause the nightly tests");
   await button(page, "Mark all as read").click();
 }
 
