@@ -44,7 +44,7 @@ bench/history: bin/apiary bin/bench #: Everyday reads in a company's first month
 
 bench/cost: servers bin/bench #: What a person online costs (BASE is a commit, or a directory of binaries, to run at the same time)
 	@$(if $(BASE),$(call build_base,$(BASE),$(SERVICES) apiary))
-	@bin/bench cost $(if $(BASE),-base bin/base -people 700) $(ARGS)
+	@bin/bench cost $(if $(BASE),-base bin/base) $(ARGS)
 
 bench/scaleout: servers bin/bench #: One company on 1, 2 and 4 replicas of every service
 	@bin/bench scaleout $(ARGS)

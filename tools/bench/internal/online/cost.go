@@ -16,15 +16,16 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/summary"
 )
 
-// The highest counts per person-hour. They apply from referencePeople on, because fewer people share less of
-// the periodic and the batched work. The first three are a tenth above the counts with 1,000 people, and must be
-// measured again when the scenario changes.
+// The highest counts per person-hour in referenceScenario. They are a tenth above those of referencePeople, and
+// must be measured again when the scenario changes. They do not apply to fewer people, who share less of the
+// periodic and the batched work.
 const (
-	referencePeople      = 4000
-	maxStatements        = 900
-	maxRPCs              = 445
-	maxWALSyncs          = 60
-	maxWritesPerDelivery = 0.75
+	referenceScenario    = "tools/loadgen/scenarios/online.toml"
+	referencePeople      = 700
+	maxStatements        = 1880
+	maxRPCs              = 920
+	maxWALSyncs          = 137
+	maxWritesPerDelivery = 1.92
 )
 
 // cost summarizes a measurement. The first five fields are per person-hour.
@@ -149,7 +150,10 @@ func RunCost(ctx context.Context, args []string, out io.Writer) error {
 			return err
 		}
 		r := costResult{cost: all[0].cost()}
-		err = errors.Join(all[0].check("new"), r.checkCounts())
+		err = all[0].check("new")
+		if o.scenario == referenceScenario {
+			err = errors.Join(err, r.checkCounts())
+		}
 		if *base != "" {
 			r.Base = new(all[1].cost())
 			r.CPURatio = round(r.CPU / r.Base.CPU)

@@ -60,9 +60,9 @@ type options struct {
 // parse adds the shared flags to flags, and parses args.
 func (o *options) parse(flags *flag.FlagSet, args []string) error {
 	o.programs.AddFlags(flags)
-	flags.StringVar(&o.scenario, "scenario", "tools/loadgen/scenarios/online.toml", "the company; its ramp is ignored")
+	flags.StringVar(&o.scenario, "scenario", referenceScenario, "the company; its ramp is ignored")
 	flags.StringVar(&o.history, "history", "", "the -data directory of bench history, to use a copy of its old company")
-	flags.IntVar(&o.people, "people", 0, "number of people online in each cluster (default 4000, or 500 with -history)")
+	flags.IntVar(&o.people, "people", 0, "number of people online in each cluster (default 700, or 500 with -history)")
 	flags.DurationVar(&o.warmUp, "warm-up", time.Minute, "time from the last login to the measurement")
 	flags.DurationVar(&o.hold, "hold", time.Minute, "length of the measurement")
 	flags.BoolVar(&o.explain, "explain", false, "list the processes, RPCs and statements behind the totals")
