@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"syscall"
 	"testing"
 	"time"
 
@@ -31,6 +32,13 @@ func TestClose_DeliversLastOKsToClientThatKeepsSending(t *testing.T) {
 		// This exceeds the socket buffers, so the write ends only if the gateway reads it.
 		excess = 8 << 20
 	)
+	// A buffer that shrinks after the handshake drops what the window has allowed, and TCP then backs off.
+	smallWindow := func(_, _ string, raw syscall.RawConn) (err error) {
+		controlErr := raw.Control(func(fd uintptr) {
+			err = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, receiveBuffer)
+		})
+		return errors.Join(controlErr, err)
+	}
 	for name, tt := range map[string]struct {
 		header string // of a frame with a zero mask
 		code   websocket.StatusCode
@@ -47,12 +55,12 @@ func TestClose_DeliversLastOKsToClientThatKeepsSending(t *testing.T) {
 			c, err := client.Dial(t.Context(), client.Config{
 				URL: "ws://" + gatewaytest.OpenHost, Addr: gw.Addr, Key: nostrtest.Key("alice"),
 				DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-					c, err := gw.DialContext(ctx, network, addr)
+					c, err := (&net.Dialer{Control: smallWindow}).DialContext(ctx, network, addr)
 					if err != nil {
 						return nil, err
 					}
 					socket = c.(*net.TCPConn)
-					return socket, errors.Join(socket.SetReadBuffer(receiveBuffer), socket.SetWriteBuffer(64<<10))
+					return socket, socket.SetWriteBuffer(64 << 10)
 				},
 			})
 			require.NoError(t, err)
