@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -80,9 +81,15 @@ func TestChart_SetsOnlyKnownVariables(t *testing.T) {
 				}
 			}
 			variables := map[string]bool{}
-			for _, envs := range known.of(component) {
-				for _, name := range envs {
+			for _, setting := range known {
+				if !slices.Contains(setting.Programs, component) {
+					continue
+				}
+				for _, name := range setting.Envs {
 					variables[name] = true
+					if setting.Secret {
+						variables[name+"_FILE"] = true
+					}
 				}
 			}
 			if component == "communities" {
