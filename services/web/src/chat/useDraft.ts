@@ -75,7 +75,7 @@ function save(key: string, draft: Draft) {
 
 const keyOf = (id: string) => `draft:${me()}:${id}`;
 
-/** Returns the ID of a canvas's draft. That of a message is the ID of its thread, or else of its channel. */
+/** Returns the ID of a canvas's draft. A message's draft has the ID of its thread or channel. */
 export const canvasDraftId = (channel: string) => `canvas:${channel}`;
 
 /** Changes a draft, whether or not it is on screen. channel is needed for a reply. */

@@ -10,7 +10,7 @@ import { isTopLevel } from "./timeline";
 /** Further links in a message stay links. */
 const maxLinkCards = 3;
 
-/** Matches the path of a permalink, and that of a message or thread in the address bar. */
+/** Matches a permalink's path, and the address bar's path for a message or thread. */
 const messageRoute = /^(?:(?:inbox\/)?channels\/[^/]+\/(?:(?:[0-9a-f]{64}\/)?m\/)?|m\/)([0-9a-f]{64})$/;
 
 /** Returns the tags of a quote or a forward. They have no relay or author, which a reader may not know. */

@@ -25,7 +25,7 @@ import { Avatar, StandingBadge } from "../ui/people";
 
 const maxOptions = 8;
 /** How long Enter waits for better matches than those on screen. */
-const patienceMs = 2000;
+const matchTimeoutMs = 2000;
 
 /** A channel, or a person without a conversation, whose id is their key. */
 export interface Recipient {
@@ -129,7 +129,7 @@ export function Switcher({ onChoose }: { onChoose?(recipient: Recipient, typed: 
   const hasOptions = options.length > 0;
   useEffect(() => {
     if (!isWaiting || !(isSettled || hasOptions)) return;
-    const timer = setTimeout(chooseSelected, isSettled ? 0 : patienceMs);
+    const timer = setTimeout(chooseSelected, isSettled ? 0 : matchTimeoutMs);
     return () => clearTimeout(timer);
   }, [isWaiting, isSettled, hasOptions]);
   const enter = () => {
