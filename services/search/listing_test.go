@@ -1,9 +1,13 @@
 package search
 
 import (
+	"fmt"
+	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -12,7 +16,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
+	"github.com/apiary-relay/apiary/services/search/internal/index"
 )
 
 // office is a closed community whose users' keys derive from their names.
@@ -90,6 +96,38 @@ func TestFindUsers_MatchesAnyWordOnce(t *testing.T) {
 
 	o.db.Exec(t, `DELETE FROM ingest.events WHERE kind = 0`)
 	require.Empty(t, find("Ann Anders", ""), "the index is not the authority")
+}
+
+// A script may name a bot and mention it in the next command.
+func TestListsOfPeople_FindANewName(t *testing.T) {
+	s, db := newService(t, testConfig())
+	var err error
+	s.index, err = index.New(pgtest.NewAs(t, Role), nil, nil, s.store, slog.New(slog.DiscardHandler), noop.Meter{})
+	require.NoError(t, err)
+	serve(t, s)
+	bot := nostrtest.PubKey("bot")
+	community := db.Community(t, "closed", bot)
+	db.Channel(t, community, "lobby", "open", bot)
+	caller := as(s, community, bot)
+
+	var renames int64
+	rename := func() api.UserQuery {
+		renames++
+		name := fmt.Sprintf("Gopher%d", renames)
+		db.Exec(t, `DELETE FROM ingest.addresses`) // Insert does not replace a profile
+		db.Insert(t, community, nostrtest.Event(t, "bot", nostrtest.Kind(nostr.KindMetadata),
+			nostrtest.Content(`{"name":"`+name+`"}`), nostrtest.CreatedAt(nostrtest.Epoch+renames)))
+		return api.UserQuery{Paging: api.Paging{Search: name}}
+	}
+	found := func(page api.UserPage, err error) bool { return err == nil && len(page.Users) == 1 }
+
+	// A lookup gives up on an index that is slow, so a stalled machine gets another try with new names.
+	require.Eventually(t, func() bool {
+		return found(api.FindUsers.Call(t.Context(), caller, rename().Paging)) &&
+			found(api.ListMembers.Call(t.Context(), caller, rename())) &&
+			found(api.ListChannelMembers.Call(t.Context(), caller,
+				api.ChannelMemberQuery{Channel: "lobby", UserQuery: rename()}))
+	}, 30*time.Second, 100*time.Millisecond)
 }
 
 func TestListChannels_SaysWhichAGuestCanRead(t *testing.T) {
