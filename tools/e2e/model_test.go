@@ -165,6 +165,7 @@ func TestChannels_MatchModel(t *testing.T) {
 			client := channelmodel.Pick(rt, "replica", a.clients...)
 			event := client.Sign(opts...)
 			verdict := client.Publish(event)
+			rt.Logf("%s (%.8s) sends kind %d with %v: accepted is %t", a.name, a.key, s.Kind, s.Tags, verdict.OK)
 			require.Equal(rt, s.Allowed, verdict.OK, "kind %d by %s: %s", s.Kind, a.name, verdict.Message)
 			for _, each := range actors {
 				each.requireLive(rt, h, &m, &s, event)

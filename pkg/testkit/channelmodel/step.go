@@ -181,7 +181,12 @@ func (c *Channel) removeMember(kind nostr.Kind, tags nostr.Tags, actor, target s
 	oldRole := c.Roles[target]
 	allowed := c.Visible(actor) && oldRole != "" && (oldRole != owner || c.Owners() > 1) &&
 		(actor == target || c.Roles[actor] == owner || (c.Roles[actor] == admin && oldRole != owner))
-	return c.step(actor, kind, tags, allowed, signsMembers, func(after *Channel) { delete(after.Roles, target) })
+	return c.step(actor, kind, tags, allowed, signsMembers, func(after *Channel) {
+		delete(after.Roles, target)
+		if actor != target { // a removed member could return with any of the codes
+			clear(after.codes)
+		}
+	})
 }
 
 // Join adds actor as a member (kind 9021). A private channel requires a valid code.
@@ -219,6 +224,9 @@ func (c *Channel) Edit(actor, tag, value string) Step {
 			after.About = value
 		case "visibility":
 			after.Private = value == "private"
+			if after.Private && !c.Private { // nobody kept the codes secret until now
+				clear(after.codes)
+			}
 		case "archived":
 			after.Archived = value == "true"
 		}
