@@ -45,7 +45,8 @@ test("a reconnect shows missed replies, and keeps what is newer than its page", 
   newPage,
 }) => {
   const sam = await owner.addMember("Sam");
-  const e = await sam.publish(Kind.Chat, { h }, "question");
+  // A message of Sam's would be unread. Sending while a list still scrolls to that opens the list anew.
+  const e = await owner.publish(Kind.Chat, { h }, "question");
   const page = await openAs(await newPage(), owner);
   const row = await message(page, "question").elementHandle();
   const held: (() => Promise<void>)[] = [];
