@@ -99,7 +99,7 @@ func TestFindUsers_MatchesAnyWordOnce(t *testing.T) {
 }
 
 // A script may name a bot and mention it in the next command.
-func TestListsOfPeople_FindANewName(t *testing.T) {
+func TestNameSearch_FindsNewName(t *testing.T) {
 	s, db := newService(t, testConfig())
 	var err error
 	s.index, err = index.New(pgtest.NewAs(t, Role), nil, nil, s.store, slog.New(slog.DiscardHandler), noop.Meter{})

@@ -224,7 +224,7 @@ func (c *Channel) Edit(actor, tag, value string) Step {
 			after.About = value
 		case "visibility":
 			after.Private = value == "private"
-			if after.Private && !c.Private { // nobody kept the codes secret until now
+			if after.Private && !c.Private { // the codes of an open channel are not secret
 				clear(after.codes)
 			}
 		case "archived":

@@ -45,7 +45,7 @@ test("a reconnect shows missed replies, and keeps what is newer than its page", 
   newPage,
 }) => {
   const sam = await owner.addMember("Sam");
-  // A message of Sam's would be unread. Sending while a list still scrolls to that opens the list anew.
+  // The owner's own message is read. Sending during the first scroll to an unread one reopens the list.
   const e = await owner.publish(Kind.Chat, { h }, "question");
   const page = await openAs(await newPage(), owner);
   const row = await message(page, "question").elementHandle();
