@@ -12,6 +12,8 @@ ingress:
   enabled: true
   className: nginx
   hosts: [team.example]
+  # The infrastructure chart requests this certificate for its Gateway. If no controller serves that Gateway,
+  # Let's Encrypt cannot validate the host, so create the Secret with your own Issuer.
   tls: [{hosts: [team.example], secretName: team.example-tls}]
   annotations:
     nginx.ingress.kubernetes.io/proxy-body-size: "0"
