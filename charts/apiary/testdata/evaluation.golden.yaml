@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   podSelector:
     matchLabels:
@@ -73,7 +73,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   podSelector:
     matchLabels:
@@ -158,7 +158,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   podSelector:
     matchLabels:
@@ -190,7 +190,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   podSelector:
     matchLabels:
@@ -247,7 +247,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   podSelector:
     matchLabels:
@@ -296,7 +296,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   podSelector:
     matchLabels:
@@ -378,7 +378,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   podSelector:
     matchLabels:
@@ -440,7 +440,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   podSelector:
     matchLabels:
@@ -501,7 +501,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   podSelector:
     matchLabels:
@@ -563,7 +563,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   podSelector:
     matchLabels:
@@ -624,7 +624,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   podSelector:
     matchLabels:
@@ -679,7 +679,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -703,7 +703,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -727,7 +727,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -751,7 +751,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -775,7 +775,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -799,7 +799,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -823,7 +823,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -839,7 +839,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -855,7 +855,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -871,7 +871,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -887,7 +887,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -903,7 +903,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -919,7 +919,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/evaluation.yaml
@@ -936,7 +936,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 stringData:
   postgres-password: "evaluation"
   postgres-url: postgres://apiary:evaluation@apiary-postgres:5432/apiary?sslmode=disable
@@ -980,7 +980,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"localhost\"}]}"
 ---
@@ -997,7 +997,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   nats.conf: |
     server_name: $POD_NAME
@@ -1030,7 +1030,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -1054,7 +1054,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -1078,7 +1078,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_AUDIT_FALLBACK: "apiary-audit:7404"
@@ -1112,7 +1112,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -1135,7 +1135,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DATA: "/data"
@@ -1160,7 +1160,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -1182,7 +1182,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -1206,7 +1206,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
   annotations:
     helm.sh/resource-policy: keep
 spec:
@@ -1227,7 +1227,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   type: ClusterIP
   selector:
@@ -1250,7 +1250,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   selector:
@@ -1273,7 +1273,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   # NATS servers must discover each other to become ready.
@@ -1300,7 +1300,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1326,7 +1326,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -1349,7 +1349,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1375,7 +1375,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -1398,7 +1398,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1424,7 +1424,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1450,7 +1450,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -1474,7 +1474,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   selector:
     apiary/revision: bebb99cf2b200dfe
@@ -1498,7 +1498,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1524,7 +1524,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -1547,7 +1547,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1573,7 +1573,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -1596,7 +1596,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1622,7 +1622,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -1644,7 +1644,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1771,7 +1771,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1885,7 +1885,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2001,7 +2001,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2133,7 +2133,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -2264,7 +2264,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2391,7 +2391,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2518,7 +2518,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   serviceName: apiary-postgres
   replicas: 1
@@ -2600,7 +2600,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   serviceName: apiary-nats
   replicas: 3
@@ -2687,7 +2687,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   activeDeadlineSeconds: 21600
   backoffLimit: 10
@@ -2763,7 +2763,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
@@ -2818,7 +2818,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
@@ -2873,7 +2873,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

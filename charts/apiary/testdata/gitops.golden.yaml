@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -44,7 +44,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -60,7 +60,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -76,7 +76,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -92,7 +92,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -108,7 +108,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/communities.yaml
@@ -125,7 +125,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"open.example\"}]}"
 ---
@@ -142,7 +142,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -166,7 +166,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -190,7 +190,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_AUDIT_FALLBACK: "apiary-audit:7404"
@@ -224,7 +224,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -247,7 +247,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DATA: "/data"
@@ -272,7 +272,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -294,7 +294,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -318,7 +318,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
   annotations:
     helm.sh/resource-policy: keep
 spec:
@@ -339,7 +339,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   type: ClusterIP
   selector:
@@ -363,7 +363,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -389,7 +389,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -412,7 +412,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -438,7 +438,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -461,7 +461,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -487,7 +487,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -513,7 +513,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -537,7 +537,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   selector:
     apiary/revision: 9079afe2c4408b33
@@ -561,7 +561,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -587,7 +587,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -610,7 +610,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -636,7 +636,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -659,7 +659,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -685,7 +685,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -707,7 +707,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -834,7 +834,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -948,7 +948,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1062,7 +1062,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1190,7 +1190,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1321,7 +1321,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1448,7 +1448,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1575,7 +1575,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   activeDeadlineSeconds: 21600
   backoffLimit: 10
@@ -1648,7 +1648,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   activeDeadlineSeconds: 21600
   backoffLimit: 10
@@ -1706,7 +1706,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
 spec:
   parentRefs:
     - name: public
@@ -1732,7 +1732,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     release: prometheus
 spec:
   jobLabel: app.kubernetes.io/component
@@ -1763,7 +1763,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation

@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     pod-security.kubernetes.io/enforce: restricted
     team: chat
   name: apiary-agent-scout-45aeff
@@ -33,7 +33,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -54,7 +54,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -90,7 +90,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -149,7 +149,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -204,7 +204,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -297,7 +297,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -363,7 +363,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -426,7 +426,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -490,7 +490,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -553,7 +553,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -613,7 +613,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -635,7 +635,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -662,7 +662,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -689,7 +689,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -716,7 +716,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -743,7 +743,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -770,7 +770,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -797,7 +797,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -824,7 +824,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -842,7 +842,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -861,7 +861,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -880,7 +880,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -899,7 +899,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -918,7 +918,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -937,7 +937,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -956,7 +956,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -976,7 +976,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -996,7 +996,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1024,7 +1024,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1052,7 +1052,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1092,7 +1092,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1119,7 +1119,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1151,7 +1151,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1177,7 +1177,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1205,7 +1205,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     helm.sh/resource-policy: keep
@@ -1228,7 +1228,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -1249,7 +1249,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -1270,7 +1270,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1297,7 +1297,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     lb.example/kind: tcp
@@ -1326,7 +1326,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1355,7 +1355,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1381,7 +1381,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1410,7 +1410,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1436,7 +1436,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1465,7 +1465,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1494,7 +1494,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1521,7 +1521,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1548,7 +1548,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1577,7 +1577,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1603,7 +1603,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1632,7 +1632,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1658,7 +1658,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1687,7 +1687,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1712,7 +1712,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1801,7 +1801,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -1963,7 +1963,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -2113,7 +2113,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -2256,7 +2256,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -2421,7 +2421,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -2589,7 +2589,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -2762,7 +2762,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -2922,7 +2922,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -2954,7 +2954,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -2986,7 +2986,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -3018,7 +3018,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -3050,7 +3050,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -3082,7 +3082,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -3114,7 +3114,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     nginx.ingress.kubernetes.io/proxy-body-size: "0"
@@ -3150,7 +3150,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -3174,7 +3174,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -3198,7 +3198,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -3222,7 +3222,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -3246,7 +3246,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -3270,7 +3270,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     owner: platform
@@ -3294,7 +3294,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
@@ -3333,7 +3333,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
     tier: jobs
   annotations:
@@ -3415,7 +3415,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback
@@ -3522,7 +3522,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.9.0
+    helm.sh/chart: apiary-0.10.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
