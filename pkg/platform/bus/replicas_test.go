@@ -98,7 +98,11 @@ func TestSet_LimitsTheReplicasThatItRemembers(t *testing.T) {
 			return true
 		}
 		round++
-		for id := range 1026 {
+		reports := 1026
+		if _, known := others["0"]; !known {
+			reports = 1 // if the others filled the set first, they would keep this replica out forever
+		}
+		for id := range reports {
 			_ = nats.Notify(t.Context(), subject.Replicas("gateway"),
 				fmt.Appendf(nil, `{"id":"%d","connections":%d}`, id%1025, round*(id/1025)))
 		}
