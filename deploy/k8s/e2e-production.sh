@@ -61,6 +61,12 @@ check_policies
 # The clients run in the cluster, because a port forward would end when its gateway is replaced.
 step "run doctor --strict, and sign in through the Gateway"
 k wait --for=condition=Programmed --timeout=5m gateway/apiary
+if $envoy; then
+	# Envoy Gateway only logs that it cannot use an EnvoyProxy, and then runs one pod with its defaults.
+	proxies=$(kubectl get deployment -A -l "gateway.envoyproxy.io/owning-gateway-namespace=$namespace" \
+		-o 'jsonpath={.items[*].spec.replicas}')
+	[ "$proxies" = 3 ] || fail "Envoy Gateway ignores the example's EnvoyProxy; see the controller's log"
+fi
 address=$(k get gateway apiary -o 'jsonpath={.status.addresses[0].value}')
 sed "s|IMAGE|$(image apiary)|; s|GATEWAY_ADDRESS|$address|" deploy/k8s/e2e-clients.yaml | k apply -f -
 k wait --for=condition=Ready --timeout=5m pod/clients

@@ -22,7 +22,8 @@ metadata:
   name: apiary
 spec:
   # Keeps the settings of the GatewayClass, such as the annotations of its load balancer.
-  mergeType: StrategicMerge
+  # StrategicMerge fails if the GatewayClass also patches the Deployment, and the controller then ignores both.
+  mergeType: JSONMerge
   provider:
     type: Kubernetes
     kubernetes:
