@@ -120,7 +120,7 @@ test("a browser's next user gets no push for the previous one", async ({ owner, 
   const page = await newPage();
   await page.addInitScript((await startPushService()).script);
   await openAs(page, await setUp(owner));
-  await page.waitForFunction("navigator.serviceWorker.controller");
+  await expect.poll(() => page.evaluate("navigator.serviceWorker.controller !== null")).toBe(true);
   // Signing in with another company account erases the storage, but not the subscription.
   await page.evaluate(`document.cookie = "key=previous"`);
   await page.reload();
@@ -170,7 +170,7 @@ test("the page and the relay share one set of preferences", async ({ owner, newP
 
 test("the app is installable, opens offline and offers its update", async ({ owner, newPage }) => {
   const page = await openAs(await newPage(), await setUp(owner));
-  await page.waitForFunction("navigator.serviceWorker.controller");
+  await expect.poll(() => page.evaluate("navigator.serviceWorker.controller !== null")).toBe(true);
   const devTools = await page.context().newCDPSession(page);
   const { errors, data } = await devTools.send("Page.getAppManifest");
   expect(errors).toEqual([]);
