@@ -186,7 +186,7 @@ suite/bench:
 # Every chaos suite but agents, proxies and upgrade, which need a container image, Envoy or a second version.
 CHAOS := delivery ha stalls overload move tenants hostile import workflow notify huddle alerts
 small/delivery := SECONDS=12 ARGS='--subscribers 50'
-small/overload := ARGS='--users 400 --flood 15s'
+small/overload := ARGS='--users 800 --flood 15s'
 small/move     := ARGS='--events 5000'
 small/tenants  := ARGS='--duration 3s'
 small/hostile  := ARGS='--mb 20'
