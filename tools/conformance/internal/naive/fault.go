@@ -26,6 +26,7 @@ const (
 	ReplaceAdds               Fault = "a REQ with a known id adds its filters"
 	OlderReplaces             Fault = "the last version received wins"
 	FirstWinsTie              Fault = "the first version received wins a tie"
+	KeepsVersions             Fault = "replaced versions are kept"
 	StoresEphemeral           Fault = "ephemeral events are stored"
 	DeletesOthers             Fault = "any user can delete an event"
 	DeletesNewer              Fault = "deletion by address removes newer versions"

@@ -80,7 +80,7 @@ func (c *conn) store(e *nostr.Event) string {
 	}
 	if addr := model.Address(e); addr != "" {
 		i := slices.IndexFunc(r.events, func(known *nostr.Event) bool { return model.Address(known) == addr })
-		if i >= 0 {
+		if i >= 0 && !r.hasFault(KeepsVersions) {
 			known := r.events[i]
 			tie := known.CreatedAt == e.CreatedAt
 			if !r.hasFault(OlderReplaces) && ((tie && r.hasFault(FirstWinsTie)) || model.Order(known, e) < 0) {

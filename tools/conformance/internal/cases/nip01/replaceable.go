@@ -85,14 +85,15 @@ func replaceableCases() []suite.Case {
 			t.Check(!alice.Has(older), "no events", "the older version")
 		})
 		add("tie", "the lower ID wins when timestamps are equal", true, func(t *suite.T) {
-			for range 3 { // repeat, because a single round can pass by chance
+			for first := range 2 { // the winner arrives first, and then last
 				alice := t.User()
 				now := t.Now()
 				a := v.version(alice, now, nostr.Tag{"x", "a"})
 				b := v.version(alice, now, nostr.Tag{"x", "b"})
-				alice.Publish(a)
-				alice.Publish(b)
-				t.CheckOrdered("the lower id", suite.NewestFirst(a, b)[:1], alice.Query(v.filter(alice)))
+				ordered := suite.NewestFirst(a, b)
+				alice.Publish(ordered[first])
+				alice.Publish(ordered[1-first])
+				t.CheckOrdered("the lower id", ordered[:1], alice.Query(v.filter(alice)))
 			}
 		})
 		add("by-author", "events by different authors do not replace each other", true, func(t *suite.T) {
