@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -24,9 +25,13 @@ import (
 
 const (
 	// Each writer and each reader waits for its answer and then pauses, so a slow part has a queue of them.
-	writers = 20
-	readers = 30
-	pause   = time.Second / 2
+	writers  = 20
+	readers  = 30
+	maxPause = time.Second / 2
+	minPause = maxPause / 16
+	// minCores is the CPU use that a part needs before it is starved. A share of less would freeze it for
+	// seconds, so that it would miss its scrapes and look down instead of saturated.
+	minCores = 0.04
 	// starvedShare is the share of its usual CPU time that a starved part gets.
 	starvedShare = 0.25
 )
@@ -56,9 +61,11 @@ func nameBottlenecks(ctx context.Context, cfg local.Config, saturated string, ou
 		return err
 	}
 	defer func() { err = errors.Join(err, t.prometheus.Stop(ctx)) }()
-	defer t.startUsers(ctx).Abort()
+	var load pace
+	defer t.startUsers(ctx, &load).Abort()
 
 	for _, part := range starvedParts {
+		load.halvings.Store(0)
 		if err := t.awaitBottlenecks(ctx, saturated, nil); err != nil {
 			return err
 		}
@@ -66,7 +73,7 @@ func nameBottlenecks(ctx context.Context, cfg local.Config, saturated string, ou
 		if err != nil {
 			return err
 		}
-		cores, err := usedCores(ctx, pid)
+		cores, err := load.raiseFor(ctx, pid)
 		if err != nil {
 			return err
 		}
@@ -95,6 +102,22 @@ func (t *test) pid(part string) (int, error) {
 		}
 	}
 	return local.PostgresPID(t.DataDir())
+}
+
+// pace sets how fast the writers and readers work. Its zero value is the slowest pace.
+type pace struct{ halvings atomic.Int32 }
+
+func (p *pace) pause() time.Duration { return maxPause >> p.halvings.Load() }
+
+// raiseFor shortens the pause until a process uses minCores, and returns the cores that it then uses.
+func (p *pace) raiseFor(ctx context.Context, pid int) (float64, error) {
+	for {
+		cores, err := usedCores(ctx, pid)
+		if err != nil || cores >= minCores || p.pause() <= minPause {
+			return cores, err
+		}
+		p.halvings.Add(1)
+	}
 }
 
 // usedCores measures the CPU use of a process and its children.
@@ -133,19 +156,19 @@ func (t *test) awaitBottlenecks(ctx context.Context, query string, want []string
 }
 
 // startUsers runs the writers and readers. They reconnect after an error.
-func (t *test) startUsers(ctx context.Context) *bystander.Bystander {
+func (t *test) startUsers(ctx context.Context, p *pace) *bystander.Bystander {
 	users := make([]bystander.Operation, writers+readers)
 	for i := range users {
 		users[i].Do = func(ctx context.Context) error {
-			lifecycle.Sleep(ctx, time.Duration(i)*pause/readers) // spreads the requests over the pause
-			return use(ctx, t.Plan.Gateways[0].Address, i < writers)
+			lifecycle.Sleep(ctx, time.Duration(i)*maxPause/readers) // spreads the requests over the pause
+			return use(ctx, t.Plan.Gateways[0].Address, i < writers, p)
 		}
 	}
-	return bystander.Start(ctx, bystander.Config{Pause: pause}, users...)
+	return bystander.Start(ctx, bystander.Config{Pause: maxPause}, users...)
 }
 
 // use connects, and then repeats one operation until it fails. A writer waits for its note to be delivered.
-func use(ctx context.Context, address string, writes bool) error {
+func use(ctx context.Context, address string, writes bool, p *pace) error {
 	key := sim.NewKey()
 	c, err := client.Connect(ctx, client.Config{URL: "ws://localhost", Addr: address, Key: key})
 	if err != nil {
@@ -153,13 +176,13 @@ func use(ctx context.Context, address string, writes bool) error {
 	}
 	defer c.Close()
 	notes := nostr.Filter{Kinds: []nostr.Kind{nostr.KindText}, Limit: new(20)}
-	for !writes && lifecycle.Sleep(ctx, pause) {
+	for !writes && lifecycle.Sleep(ctx, p.pause()) {
 		if _, err := c.Query(ctx, notes); err != nil {
 			return err
 		}
 	}
 	sub, err := c.Subscribe(ctx, notes)
-	for n := 0; err == nil && lifecycle.Sleep(ctx, pause); n++ {
+	for n := 0; err == nil && lifecycle.Sleep(ctx, p.pause()); n++ {
 		note := sim.NewEvent(key, nostr.KindText, strings.Repeat("note ", n%99))
 		_, err = c.Publish(ctx, note)
 		for err == nil {

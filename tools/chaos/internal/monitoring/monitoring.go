@@ -268,7 +268,7 @@ func (t *test) startLoad(ctx context.Context) *bystander.Bystander {
 		_, err := anonymous.Do(ctx, http.MethodGet, "/git/owner/repo/info/refs", nil, nil)
 		return err
 	}
-	return bystander.Start(ctx, bystander.Config{Pause: pause}, bystander.Operation{Do: mixed},
+	return bystander.Start(ctx, bystander.Config{Pause: maxPause}, bystander.Operation{Do: mixed},
 		bystander.Operation{Do: func(ctx context.Context) error { return errors.Join(chat(ctx, address), listRefs(ctx)) }})
 }
 
