@@ -29,8 +29,8 @@ const (
 	readers  = 30
 	maxPause = time.Second / 2
 	minPause = maxPause / 16
-	// minCores is the CPU use that a part needs before it is starved. A share of less would freeze it for
-	// seconds, so that it would miss its scrapes and look down instead of saturated.
+	// minCores is the CPU use that a part needs before it is starved. Below that, the cap is so low that the
+	// process freezes for seconds. Its scrapes then time out, and it appears down instead of saturated.
 	minCores = 0.04
 	// starvedShare is the share of its usual CPU time that a starved part gets.
 	starvedShare = 0.25
