@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	postgres "github.com/apiary-relay/apiary/pkg/platform/postgres/local"
+	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
 // database is in the server's private Postgres. It serves for baselines, and for checking what no user can see.
@@ -17,8 +18,10 @@ type database struct {
 	url string
 }
 
-func (r *run) database(name string) database {
-	address, err := postgres.RunningURL(filepath.Join(r.server.DataDir(), "postgres"))
+func (r *run) database(name string) database { return r.databaseOf(r.server, name) }
+
+func (r *run) databaseOf(server *local.Server, name string) database {
+	address, err := postgres.RunningURL(filepath.Join(server.DataDir(), "postgres"))
 	r.check(err)
 	return database{r, strings.Replace(address, "/apiary?", "/"+name+"?", 1)}
 }

@@ -134,6 +134,8 @@ func (r *run) restore(ctx context.Context) cost {
 		}
 		user := sdk.New(sdk.Config{URL: url("ws", server), Key: r.key})
 		defer user.Close()
+		// Bulk work yields to searches, so only the database is polled until the index is complete.
+		r.databaseOf(server, "apiary").until(ctx, `SELECT NOT EXISTS (SELECT FROM search.rebuilds)`)
 		r.awaitSearch(ctx, user)
 	})
 	if server != nil {
