@@ -302,7 +302,7 @@ migrations:
   useHelmHooks: true
   # -- Annotations for the migration Job and its NetworkPolicy, such as an Argo CD sync wave.
   annotations: {}
-  # -- Job deadline, in seconds. New indexes can take three minutes for each million events.
+  # -- Job deadline, in seconds. A migration that builds an index takes longer the more events there are.
   activeDeadlineSeconds: 21600
   # -- Number of retries before the Job fails.
   backoffLimit: 10

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Prepares the Go modules of a release from HEAD, and checks that an outsider can use them.
 #
-# usage: release-modules.sh VERSION [--tag]      for example, release-modules.sh v0.10.0
+# usage: release-modules.sh VERSION [--tag]      for example, release-modules.sh v0.11.0
 #
 # On main, the modules find each other through replace directives, which `go install` refuses. In a
 # temporary clone, this script makes them require VERSION of each other instead, and adds the built

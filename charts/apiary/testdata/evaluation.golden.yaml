@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   podSelector:
     matchLabels:
@@ -73,7 +73,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   podSelector:
     matchLabels:
@@ -158,7 +158,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   podSelector:
     matchLabels:
@@ -190,7 +190,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   podSelector:
     matchLabels:
@@ -247,7 +247,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   podSelector:
     matchLabels:
@@ -296,7 +296,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   podSelector:
     matchLabels:
@@ -378,7 +378,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   podSelector:
     matchLabels:
@@ -442,7 +442,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   podSelector:
     matchLabels:
@@ -503,7 +503,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   podSelector:
     matchLabels:
@@ -565,7 +565,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   podSelector:
     matchLabels:
@@ -626,7 +626,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   podSelector:
     matchLabels:
@@ -681,7 +681,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -705,7 +705,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -729,7 +729,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -753,7 +753,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -777,7 +777,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -801,7 +801,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   maxUnavailable: 1
   # Unhealthy pods must not block a node drain.
@@ -825,7 +825,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -841,7 +841,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -857,7 +857,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -873,7 +873,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -889,7 +889,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -905,7 +905,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -921,7 +921,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/communities.yaml
@@ -938,7 +938,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   communities.yaml: "{\"communities\":[{\"access\":\"closed\",\"host\":\"localhost\"}]}"
 ---
@@ -955,7 +955,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   nats.conf: |
     server_name: $POD_NAME
@@ -988,7 +988,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -1012,7 +1012,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -1036,7 +1036,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_AUDIT_FALLBACK: "apiary-audit:7404"
@@ -1070,7 +1070,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -1093,7 +1093,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DATA: "/data"
@@ -1118,7 +1118,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -1140,7 +1140,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -1164,7 +1164,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
   annotations:
     helm.sh/resource-policy: keep
 spec:
@@ -1185,7 +1185,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   type: ClusterIP
   selector:
@@ -1209,7 +1209,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   selector:
@@ -1232,7 +1232,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   # NATS servers must discover each other to become ready.
@@ -1259,7 +1259,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1285,7 +1285,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -1308,7 +1308,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1334,7 +1334,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -1357,7 +1357,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1383,7 +1383,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1409,7 +1409,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -1433,7 +1433,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   selector:
     apiary/revision: d7ba12a32b5983a8
@@ -1457,7 +1457,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1483,7 +1483,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -1506,7 +1506,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1532,7 +1532,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -1555,7 +1555,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1581,7 +1581,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -1603,7 +1603,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1732,7 +1732,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1846,7 +1846,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -1962,7 +1962,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2094,7 +2094,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -2225,7 +2225,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2352,7 +2352,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   replicas: 2
   revisionHistoryLimit: 5
@@ -2479,7 +2479,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   serviceName: apiary-postgres
   replicas: 1
@@ -2575,7 +2575,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   serviceName: apiary-nats
   replicas: 3
@@ -2662,7 +2662,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   activeDeadlineSeconds: 21600
   backoffLimit: 10
@@ -2740,7 +2740,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2769,7 +2769,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2789,7 +2789,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2810,7 +2810,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -2834,7 +2834,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
@@ -2894,7 +2894,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
@@ -2954,7 +2954,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -3034,7 +3034,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

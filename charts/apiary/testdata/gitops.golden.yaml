@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -27,7 +27,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -43,7 +43,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -59,7 +59,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -75,7 +75,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -91,7 +91,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -107,7 +107,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/workloads.yaml
@@ -123,7 +123,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: apiary/templates/communities.yaml
@@ -140,7 +140,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   communities.yaml: "{\"communities\":[{\"access\":\"open\",\"host\":\"open.example\"}]}"
 ---
@@ -157,7 +157,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -181,7 +181,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -205,7 +205,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_AUDIT_FALLBACK: "apiary-audit:7404"
@@ -239,7 +239,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -262,7 +262,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DATA: "/data"
@@ -287,7 +287,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -309,7 +309,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "45s"
@@ -333,7 +333,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
   annotations:
     helm.sh/resource-policy: keep
 spec:
@@ -355,7 +355,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 rules:
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
 ---
@@ -372,7 +372,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: apiary-keys}
 subjects:
   - {kind: ServiceAccount, name: apiary-keys, namespace: "apiary"}
@@ -390,7 +390,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   type: ClusterIP
   selector:
@@ -414,7 +414,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -440,7 +440,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -463,7 +463,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -489,7 +489,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -512,7 +512,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -538,7 +538,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -564,7 +564,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -588,7 +588,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   selector:
     apiary/revision: 0c00f80e92ac4e1f
@@ -612,7 +612,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -638,7 +638,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -661,7 +661,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -687,7 +687,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -710,7 +710,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -736,7 +736,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   selector:
     app.kubernetes.io/name: "apiary"
@@ -758,7 +758,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -887,7 +887,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1001,7 +1001,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1117,7 +1117,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1249,7 +1249,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1380,7 +1380,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1507,7 +1507,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   replicas: 1
   revisionHistoryLimit: 5
@@ -1634,7 +1634,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   activeDeadlineSeconds: 21600
   backoffLimit: 10
@@ -1709,7 +1709,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   backoffLimit: 10
   template:
@@ -1768,7 +1768,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   activeDeadlineSeconds: 21600
   backoffLimit: 10
@@ -1826,7 +1826,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
 spec:
   parentRefs:
     - name: public
@@ -1852,7 +1852,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     release: prometheus
 spec:
   jobLabel: app.kubernetes.io/component
@@ -1883,7 +1883,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: dev
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation

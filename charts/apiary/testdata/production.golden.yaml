@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     pod-security.kubernetes.io/enforce: restricted
     team: chat
   name: apiary-agent-scout-45aeff
@@ -33,7 +33,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -54,7 +54,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -90,7 +90,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -149,7 +149,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -204,7 +204,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -297,7 +297,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -363,7 +363,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -426,7 +426,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -490,7 +490,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -553,7 +553,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -613,7 +613,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -635,7 +635,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -662,7 +662,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -689,7 +689,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -716,7 +716,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -743,7 +743,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -770,7 +770,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -797,7 +797,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -824,7 +824,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -842,7 +842,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -861,7 +861,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -880,7 +880,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -899,7 +899,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -918,7 +918,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -937,7 +937,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -956,7 +956,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -976,7 +976,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -996,7 +996,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1024,7 +1024,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1052,7 +1052,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1092,7 +1092,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1119,7 +1119,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1151,7 +1151,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1177,7 +1177,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1205,7 +1205,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     helm.sh/resource-policy: keep
@@ -1228,7 +1228,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -1249,7 +1249,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   name: apiary-agent-scout
   namespace: apiary-agent-scout-45aeff
@@ -1270,7 +1270,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1297,7 +1297,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     lb.example/kind: tcp
@@ -1326,7 +1326,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1355,7 +1355,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1381,7 +1381,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1410,7 +1410,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1436,7 +1436,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1465,7 +1465,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1494,7 +1494,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1521,7 +1521,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1548,7 +1548,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1577,7 +1577,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1603,7 +1603,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1632,7 +1632,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1658,7 +1658,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1687,7 +1687,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1712,7 +1712,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1801,7 +1801,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -1944,7 +1944,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -2075,7 +2075,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -2207,7 +2207,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -2353,7 +2353,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -2502,7 +2502,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -2656,7 +2656,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -2797,7 +2797,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -2829,7 +2829,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -2861,7 +2861,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -2893,7 +2893,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -2925,7 +2925,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -2957,7 +2957,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     owner: platform
@@ -2989,7 +2989,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     nginx.ingress.kubernetes.io/proxy-body-size: "0"
@@ -3025,7 +3025,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
@@ -3064,7 +3064,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
     tier: jobs
   annotations:
@@ -3140,7 +3140,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback
@@ -3238,7 +3238,7 @@ metadata:
     app.kubernetes.io/name: apiary
     app.kubernetes.io/part-of: apiary
     app.kubernetes.io/version: 1.2.3
-    helm.sh/chart: apiary-0.10.0
+    helm.sh/chart: apiary-0.11.0
     team: chat
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
