@@ -55,6 +55,8 @@ helm install "${infrastructure[@]}" >/dev/null
 helm install nats "${nats_chart[@]}" -n "$namespace" -f "$example/nats.yaml" --set container.resources.requests.cpu=50m >/dev/null
 helm install "${release[@]}" >/dev/null
 selftest
+# A standby that joins after the migration would wait up to five minutes for a spread checkpoint.
+k exec service/apiary-db-rw -c postgres -- psql -qc CHECKPOINT
 k wait --for=condition=Ready --timeout=10m clusters.postgresql.cnpg.io/apiary-db
 check_policies
 
