@@ -5,8 +5,8 @@
 #
 # usage: record-release.sh VERSION COMMIT
 #
-# It needs git, tar and xz, and Postgres 15 first on the PATH. Use only commands that every release has, so that
-# the script can record all of them again.
+# It needs git, tar and xz, and Postgres 15 first on the PATH. Guard a command with "since" unless every release has
+# it, so that the script can record all of them again.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 fail() { echo "record-release: $*" >&2 && exit 1; }
@@ -53,6 +53,8 @@ as() { APIARY_KEY=$PWD/people/$1.key apiary "${@:2}"; }
 key() { as "$1" client whoami | grep -oE '\b[0-9a-f]{64}\b'; }
 # shows TEXT COMMAND... succeeds if the command prints the text.
 shows() { [[ $("${@:2}") == *"$1"* ]]; }
+# since VERSION succeeds if the release is that version or a later one.
+since() { printf '%s\n' "$1" "$version" | sort --version-sort --check=quiet; }
 
 start_relay() {
 	apiary serve --listen 127.0.0.1:0 --admin.listen 127.0.0.1:0 >"$work/log" 2>&1 &
@@ -161,6 +163,30 @@ create_credentials() {
 	as olga webhook create Alerts --channel general >values/webhook
 }
 
+post_as_bot() {
+	as olga bot create Deploy
+	as olga bot add Deploy --channel general
+	as olga bot token create Deploy ci >values/bot-token
+	APIARY_TOKEN=$(<values/bot-token) apiary client send general "the build is green"
+}
+
+drop_commit() {
+	git -C "$work/site" -c user.name=ann -c user.email=ann@example.com commit --quiet --allow-empty -m "Try an idea"
+	git -C "$work/site" rev-parse HEAD >values/dropped-commit
+	git -C "$work/site" push --quiet "$(<values/repository)" HEAD:refs/heads/idea
+	git -C "$work/site" push --quiet "$(<values/repository)" :refs/heads/idea
+}
+
+# After a restore, only the journal in the object store knows of this revocation.
+revoke_after_backup() {
+	local entries
+	entries=$(journal_size)
+	as ann client token revoke "$(as ann client token list | awk '/late/ { print $1 }')"
+	await journal_exceeds "$entries"
+}
+journal_size() { find "$APIARY_DATA/media/journal" -type f | wc -l; }
+journal_exceeds() { (($(journal_size) > $1)); }
+
 # dump prints a database without the commands of psql, and without a setting that a build of Postgres may lack.
 dump() { pg_dump --no-owner --inserts "$1" | grep -vE '^\\(un)?restrict | SET COMPRESSION lz4;$'; }
 
@@ -169,6 +195,7 @@ save_data() {
 	as olga audit checkpoint >checkpoint.json
 	apiary export localhost events.jsonl
 	apiary backup archive.age --recipient "$(grep -o 'age1.*' "$testdata/archive.identity")"
+	if since 0.11.0; then revoke_after_backup; fi
 	dump apiary >used.sql
 	cp -R "$APIARY_DATA"/{*.key,media} data
 	rm -rf data/media/git-cache
@@ -189,6 +216,11 @@ save_data() {
 	push_repository
 	run_workflow
 	create_credentials
+	if since 0.11.0; then
+		post_as_bot
+		drop_commit
+		as ann client token create late --scope messages:read >values/late-token
+	fi
 	as olga client ban mal
 	save_data
 } >/dev/null

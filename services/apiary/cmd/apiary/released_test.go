@@ -17,6 +17,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/mod/semver"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -81,7 +82,12 @@ func TestRestore_OpensTheArchiveOfEveryRelease(t *testing.T) {
 	for _, version := range released.Versions() {
 		t.Run(version, func(t *testing.T) {
 			s := newUpgradedSite(t, version, pgtest.Empty(t))
-			s.run("restore old/archive.age --identity %s --keys-dir data", s.write("identity", released.Identity))
+			if s.isSince("0.11.0") {
+				const journal = "data/media/journal"
+				require.NoError(t, os.CopyFS(filepath.Join(s.dir, journal), os.DirFS(filepath.Join(s.dir, "old", journal))))
+			}
+			s.run("restore old/archive.age --identity %s --keys-dir data --journal=apply",
+				s.write("identity", released.Identity))
 			s.startAndReadBack()
 		})
 	}
@@ -92,6 +98,10 @@ func (s upgradedSite) startAndReadBack() {
 	require.NoError(s, err)
 	_, err = conn.Exec(s.Context(), sqlKeepValid, s.value("time"))
 	require.NoError(s, err)
+	if s.isSince("0.11.0") {
+		_, err = conn.Exec(s.Context(), `UPDATE media.dropped_commits SET dropped_at = now()`)
+		require.NoError(s, err)
+	}
 	require.NoError(s, conn.Close(s.Context()))
 	s.start()
 
@@ -101,9 +111,18 @@ func (s upgradedSite) startAndReadBack() {
 	s.checkRepository()
 	s.checkAutomations()
 	s.checkCredentials()
+	if s.isSince("0.11.0") {
+		s.checkBot()
+		s.checkDroppedCommit()
+		require.Equal(s, http.StatusUnauthorized, s.queryStatus(s.value("late-token")), "revoked after the backup")
+	}
 	s.checkModeration()
 	s.checkAuditLog()
 	s.run("backup again.age --passphrase after-the-upgrade")
+}
+
+func (s upgradedSite) isSince(version string) bool {
+	return semver.Compare("v"+s.version, "v"+version) >= 0
 }
 
 func (s upgradedSite) value(name string) string {
@@ -219,6 +238,18 @@ func (s upgradedSite) checkAutomations() {
 	require.Contains(s, s.as("bob").run("client query --kind 0"), "ranger")
 }
 
+func (s upgradedSite) checkBot() {
+	s.request(http.MethodPost, "/api/messages", s.value("bot-token"), `{"channel": "general", "text": "it is deployed"}`)
+	page := s.as("bob").run("client history general")
+	require.Contains(s, page, "the build is green")
+	require.Contains(s, page, "it is deployed")
+}
+
+func (s upgradedSite) checkDroppedCommit() {
+	s.as("ann").run("git recover site %s idea", s.value("dropped-commit"))
+	require.Contains(s, s.as("ann").run("git log site --ref idea"), "Try an idea")
+}
+
 func (s upgradedSite) checkCredentials() {
 	events := s.request(http.MethodPost, "/query", s.value("token"), `[{"kinds": [9]}]`)
 	require.Contains(s, events, "the merger is in May")
@@ -250,7 +281,7 @@ func (s upgradedSite) checkModeration() {
 	s.as("olga").run("client resolve %s delete", s.value("report"))
 	require.NotContains(s, s.as("ann").run("client query --kind 9"), "the merger is in May")
 
-	if s.version != "0.6.0" { // which had no trash
+	if s.isSince("0.7.0") { // which added the trash
 		s.run("community trash restore localhost channel attic")
 		require.Contains(s, s.as("ann").run("client history attic"), "in the trash")
 	}
