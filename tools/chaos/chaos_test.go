@@ -40,7 +40,7 @@ func failpointBinaries(t *testing.T) (bin string) {
 	for _, program := range []string{"gateway", "fanout"} {
 		require.NoError(t, os.Remove(filepath.Join(bin, program)))
 	}
-	programs.Build(t, bin, []string{"gateway", "fanout"}, "-trimpath", "-ldflags=-s", "-tags", "failpoint")
+	programs.Build(t, bin, []string{"gateway", "fanout"}, "-ldflags=-s", "-tags", "failpoint")
 	return bin
 }
 

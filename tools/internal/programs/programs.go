@@ -23,7 +23,7 @@ func Bin(tb testing.TB) string {
 	for _, d := range apiary.Services(&apiary.Config{}) {
 		names = append(names, d.Name)
 	}
-	Build(tb, bin, names, "-trimpath") // as make build does
+	Build(tb, bin, names, "-ldflags=-w") // as make build does
 	return bin
 }
 
