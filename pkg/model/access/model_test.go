@@ -202,7 +202,7 @@ func newCommunity(name, mode string) *community {
 		},
 		channelRoles: map[pair]string{
 			{"lobby", "admin"}: "owner", {"old", "member"}: "owner", {"board", "owner"}: "owner",
-			{"project", "member"}: "member", {"project", "guest"}: "member",
+			{"project", "member"}: "member", {"project", "guest"}: "member", {"project", "bot"}: "member",
 			{"team", "member"}: "admin", {"team", "guest"}: "guest", {"team", "member's agent"}: "bot",
 			{"team", "banned admin"}: "owner", {"team", "timed out"}: "member", {"team", "stranger"}: "member",
 		},
@@ -246,9 +246,11 @@ func differingCommunities() []*community {
 	rearranged.timeouts = nil
 	rearranged.leases = nil
 	rearranged.bots = nil
+	rearranged.roles["bot"] = access.RoleMember
 	rearranged.vanished = map[string]int64{"owner": past}
 	rearranged.channelRoles = map[pair]string{
 		{"lobby", "guest"}: "member", {"team", "guest"}: "member", {"project", "lone guest"}: "admin",
+		{"team", "bot"}: "member",
 	}
 	list := []*community{rearranged, abandonedCommunity(), leaversCommunity()}
 	for i := range 6 {
@@ -364,7 +366,11 @@ func (c *community) workflowRole(user, h string, writing bool) any {
 	if writing && (c.channels[h].archived || c.timedOutUntil(user) != 0) {
 		return nil
 	}
-	return c.channelRoles[pair{h, user}]
+	role := c.channelRoles[pair{h, user}]
+	if role != "" && c.bots[user] {
+		return "admin"
+	}
+	return role
 }
 
 // repositoryRole returns nil if the user has no role in the repository.
