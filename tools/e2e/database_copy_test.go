@@ -128,7 +128,8 @@ func (s *copyScene) deleteEverything(c *e2e.Cluster) {
 		s.runJobs(func() bool { return s.count(c, `SELECT FROM media.waiting_objects`) == n })
 	}
 	s.local.Git("push", s.remote(c), ":topic")
-	s.count(c, `UPDATE media.repositories SET repack_at = repack_at - interval '1 minute'`)
+	s.count(c, `DELETE FROM media.dropped_commits`) // as after 30 days
+	s.count(c, `UPDATE media.repositories SET repack_at = now(), rewritten_at = NULL`)
 	awaitUnreferenced(1)
 	ref := api.CommunityRef{Host: mediaHost}
 	operator := c.Operator(s)

@@ -268,6 +268,7 @@ DELETE FROM ingest.group_channels`)
 	require.NoError(t, restored.restore(target.backup("")))
 	restored.exec(`UPDATE ingest.communities SET hold_changed_at = DEFAULT`) // a restore restarts the trash's period
 	got := restored.digests()
+	want = target.digests() // the backup has started the journal
 	for name := range want {
 		require.Equal(t, name != "ingest.people" && name != "ingest.leases", got[name] == want[name], name)
 	}
