@@ -122,7 +122,7 @@ PROGRAMS := web-if-possible servers bin/cluster versitygw dex
 # Every Go test at its full size.
 suite/go: go $(PROGRAMS) gotestsum
 	@GOGC=400 $(call go_test,./tools/e2e work,-tags integration -p 3 -shuffle=on)
-	@$(if $(PACKAGES),,$(call go_test,./services/apiary ./services/search/internal/plan -sweep,-run KeepTheirKeys))
+	@$(if $(PACKAGES),,$(call go_test,./services/apiary ./services/search/internal/plan -sweep,-tags integration -run KeepTheirKeys))
 
 # Packages whose goroutines share memory.
 CONCURRENT := $(DELIVERY) ./pkg/nostr/client ./pkg/sdk/... \
