@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -268,9 +269,9 @@ DELETE FROM ingest.group_channels`)
 	require.NoError(t, restored.restore(target.backup("")))
 	restored.exec(`UPDATE ingest.communities SET hold_changed_at = DEFAULT`) // a restore restarts the trash's period
 	got := restored.digests()
-	want = target.digests() // the backup has started the journal
+	changed := []string{"ingest.people", "ingest.leases", journalTable} // a restore records itself in the journal
 	for name := range want {
-		require.Equal(t, name != "ingest.people" && name != "ingest.leases", got[name] == want[name], name)
+		require.Equal(t, slices.Contains(changed, name), got[name] != want[name], name)
 	}
 	require.Equal(t, 1, restored.number(`count(escrowed_key) FROM ingest.people WHERE refresh_token IS NULL`))
 	require.Equal(t, 1, restored.number(`count(*) FROM ingest.leases WHERE until = '-infinity'`))
