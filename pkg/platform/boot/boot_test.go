@@ -214,6 +214,9 @@ func TestRun_InformationalFlags(t *testing.T) {
 }
 
 func TestWithSignals_SecondSignalForcesExit(t *testing.T) {
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP) // under nohup, the signal would be ignored
+	defer signal.Stop(hangups)
 	for _, first := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP} {
 		forceExit := make(chan struct{})
 		ctx, stop := withSignals(t.Context(), func() { close(forceExit) })
