@@ -417,7 +417,7 @@ func testPushProviderErrors(f *notifyFixture) {
 	}
 
 	internal := f.device.subscription
-	internal.Endpoint = "https://169.254.169.254/latest"
+	internal.Endpoint = "https://127.0.0.2:1/push" // the operator has allowed only 127.0.0.1
 	f.must(api.AddDevice.Call(f.Context(), f.sam, internal))
 	f.mention("blocked")
 	f.requirePushes()

@@ -117,11 +117,11 @@ func letsOnlyOwnersConfigure(co *company) {
 	require.ErrorContains(co, co.call(admin, http.MethodPut, api.GetProvider.Route.Path(), saved, nil), "only an owner")
 	require.ErrorContains(co, co.call(admin, http.MethodDelete, api.GetProvider.Route.Path(), nil, nil), "only an owner")
 
-	// The operator has allowed only 127.0.0.1.
+	// The operator has allowed only 127.0.0.1. Package safehttp tests the other ranges, on a fake network.
 	const internal = "internal address"
 	for issuer, want := range map[string]string{
-		"http://127.0.0.2:1": internal, "https://169.254.169.254": internal, "https://10.0.0.1": internal,
-		"https://[::1]": internal, "http://provider.example": "must use https", "javascript:alert(1)": "must use https",
+		"http://127.0.0.2:1": internal, "https://127.0.0.2:1": internal, "https://[::1]:1": internal,
+		"http://provider.example": "must use https", "javascript:alert(1)": "must use https",
 		co.provider.URL + "/": "names another issuer", oidctest.New(co).URL: "client_secret is required",
 	} {
 		changed := saved
