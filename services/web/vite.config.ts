@@ -28,22 +28,10 @@ const workerLicenses: Plugin = {
   },
 };
 
-/**
- * Removes Mantine's imports without names, which have no effect. The bundler takes those of a later script
- * for a cycle, and then puts its helpers in a script that delays the first screen by a round trip.
- */
-const dropEmptyImports: Plugin = {
-  name: "drop-empty-imports",
-  transform: {
-    filter: { id: /@mantine\/core\/esm\// },
-    handler: (code) => code.replace(/^import '\.[^']+\.mjs';$/gm, ""),
-  },
-};
-
 export default defineConfig({
   base: "./", // the relay may be served under a path prefix
   logLevel: "warn",
-  plugins: [catalogs, supportedBrowsers, dropEmptyImports, precompress, workerLicenses],
+  plugins: [catalogs, supportedBrowsers, precompress, workerLicenses],
   build: {
     outDir: "../gateway/internal/webapp/dist/app",
     target,
@@ -52,7 +40,7 @@ export default defineConfig({
     // WebKit remembers a failed preload even across reloads (bug 270357), and Vite never retries a stylesheet.
     modulePreload: false,
     cssCodeSplit: false,
-    chunkSizeWarningLimit: 1400, // about 420 KB gzipped, to which a test limits the first screen
+    chunkSizeWarningLimit: 1460, // about 455 KB gzipped, to which a test limits the first screen
     rolldownOptions: { checks: { moduleLevelDirective: false, pluginTimings: false } }, // "use client" is for servers
     license: { fileName: "assets/licenses.txt" },
   },

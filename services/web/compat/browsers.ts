@@ -52,10 +52,13 @@ const optional: Record<string, string[]> = {
   ],
   "a library has a method of the same name": [".getName(", ".toArray("],
   "they only refine the appearance": [
+    "mask-composite:",
     "overflow-anchor:",
     "resize:",
     "scrollbar-color:",
     "scrollbar-width:",
+    "text-box-edge:",
+    "text-box-trim:",
     "text-wrap:",
   ],
 };

@@ -79,7 +79,7 @@ export function commandLine(origin: string, keyFile: string) {
       const child = spawn("bin/apiary", args, { cwd: repositoryRoot });
       const exited = once(child, "exit");
       const lines = createInterface(child.stderr)[Symbol.asyncIterator]();
-      const lastWord = async () => (await lines.next()).value.split(" ").at(-1);
+      const lastWord = async () => String((await lines.next()).value).replace(/.* /, "");
       await page.goto(await lastWord());
       await field(page, "Code").fill(await lastWord());
       await button(page, "Continue").click();

@@ -1,7 +1,7 @@
 // An open tab shows what a fresh one shows. SEEDS=20 tries more random histories.
 
 import { expect, type Page, type Route } from "@playwright/test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encrypt, getConversationKey } from "nostr-tools/nip44";
 import type { Client } from "../demo/client";
 import { Kind, now } from "../src/relay/events";
@@ -346,7 +346,7 @@ for (let seed = 1; seed <= Number(process.env.SEEDS ?? 1); seed++) {
       return page;
     };
     const actions = randomActions(owner, reader, people, root);
-    const numbers = fc.sample(fc.noBias(fc.nat()), { seed, numRuns: 200 });
+    const numbers = await fc.sample(fc.noBias(fc.nat()), { seed, numRuns: 200 });
     const random = () => numbers.pop() as number;
     const usual = [
       "post",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type CardId, keyOf, outOfOrder, type Place, rearrange, sections, sorted } from "./order";
 
 const direct = (id: string): CardId => ({ section: "Direct messages", id });
@@ -30,10 +30,10 @@ test("a card returns to its place only if it is restored", () => {
   assert.equal(ids(rearrange(cleared, cards, channel("b"), [keyOf(channel("a"))])), "ab");
 });
 
-test("whatever comes and goes, no new card precedes one that was on screen", () => {
+test("whatever comes and goes, no new card precedes one that was on screen", async () => {
   const card = fc.record({ section: fc.constantFrom(...sections), id: fc.constantFrom(..."abc") });
   const step = fc.tuple(fc.uniqueArray(card, { selector: keyOf, minLength: 1, maxLength: 20 }), fc.nat());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       let places = sorted([channel("a")]);
       for (const [cards, pick] of steps) {

@@ -1,5 +1,5 @@
 import "uplot/dist/uPlot.min.css";
-import { useElementSize } from "@mantine/hooks";
+import { useElementSize, useMergedRef } from "@mantine/hooks";
 import { useEffect, useRef } from "react";
 import uPlot from "uplot";
 
@@ -39,14 +39,15 @@ const timeRange = (first: number, last: number): [number, number] => [
 /** A time series. data holds the times in Unix seconds, and then the values. */
 export function Chart({ label, data }: { label: string; data: uPlot.AlignedData }) {
   const { ref, width } = useElementSize<HTMLDivElement>();
+  const container = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>(null);
   useEffect(() => {
-    plot.current = new uPlot(options, [[], []], ref.current ?? undefined);
+    plot.current = new uPlot(options, [[], []], container.current ?? undefined);
     return () => plot.current?.destroy();
-  }, [ref]);
+  }, []);
   useEffect(() => {
     plot.current?.setSize({ width, height });
     plot.current?.setData(data);
   }, [width, data]);
-  return <div ref={ref} role="img" aria-label={`${label} over time`} />;
+  return <div ref={useMergedRef(ref, container)} role="img" aria-label={`${label} over time`} />;
 }

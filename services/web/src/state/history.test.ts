@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Event } from "../relay/events";
 import { HttpError } from "../relay/http";
 import { type Anchor, History, maxRows, type Page } from "./history";
@@ -100,36 +100,33 @@ const action = fc.constantFrom(
 
 test("the window is always a gapless part of the channel, in arrival order", () =>
   fc.assert(
-    fc.asyncProperty(
-      fc.array(fc.tuple(action, fc.nat(40)), { maxLength: 60, size: "max" }),
-      async (steps) => {
-        const { log, history, post, remove, deliver, respond, drain } = setUp(12);
-        void history.open();
-        for (const [name, n] of steps) {
-          const actions = {
-            post,
-            deliver,
-            respond,
-            remove: () => remove(n % log.length),
-            older: () => void history.loadOlder(),
-            newer: () => void history.loadNewer(),
-            open: () => void history.open(String(n)),
-            check: () => {
-              history.invalidate();
-              void history.check(ids(history.rows).slice(n % 8, (n % 8) + 2));
-            },
-            latest: () => void history.open(),
-          };
-          await actions[name]();
-        }
-        await drain();
-        const { rows, hasOlder, hasNewer } = history.store.getState();
-        const start = ids(log).indexOf(rows[0]?.id ?? "");
-        if (rows.length > 0) assert.deepEqual(ids(rows), ids(log.slice(start, start + rows.length)));
-        if (rows.length > 0 && !hasOlder) assert.equal(start, 0);
-        if (rows.length > 0 && !hasNewer) assert.equal(rows.at(-1), log.at(-1));
-      },
-    ),
+    fc.property(fc.array(fc.tuple(action, fc.nat(40)), { maxLength: 60, size: "max" }), async (steps) => {
+      const { log, history, post, remove, deliver, respond, drain } = setUp(12);
+      void history.open();
+      for (const [name, n] of steps) {
+        const actions = {
+          post,
+          deliver,
+          respond,
+          remove: () => remove(n % log.length),
+          older: () => void history.loadOlder(),
+          newer: () => void history.loadNewer(),
+          open: () => void history.open(String(n)),
+          check: () => {
+            history.invalidate();
+            void history.check(ids(history.rows).slice(n % 8, (n % 8) + 2));
+          },
+          latest: () => void history.open(),
+        };
+        await actions[name]();
+      }
+      await drain();
+      const { rows, hasOlder, hasNewer } = history.store.getState();
+      const start = ids(log).indexOf(rows[0]?.id ?? "");
+      if (rows.length > 0) assert.deepEqual(ids(rows), ids(log.slice(start, start + rows.length)));
+      if (rows.length > 0 && !hasOlder) assert.equal(start, 0);
+      if (rows.length > 0 && !hasNewer) assert.equal(rows.at(-1), log.at(-1));
+    }),
     { numRuns: 500, seed: 1 },
   ));
 
@@ -199,7 +196,7 @@ test("a placeholder is an anchor, until its thread is gone", async () => {
 
 test("checking the rows on screen repairs changes that had no live event", () =>
   fc.assert(
-    fc.asyncProperty(fc.array(fc.nat(20)), fc.boolean(), async (erased, hasGap) => {
+    fc.property(fc.array(fc.nat(20)), fc.boolean(), async (erased, hasGap) => {
       const { log, history, post, drain } = setUp(20);
       for (const load of [() => history.open(), history.loadOlder, history.loadOlder]) {
         void load();

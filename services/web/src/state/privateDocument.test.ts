@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Event, oldestFirst } from "../relay/events";
 import { PrivateDocument } from "./privateDocument";
 import {
@@ -106,7 +106,7 @@ test("changes keep what another app has added to a section", async () => {
 });
 
 test("devices that save at the same time lose no change, and show the same", async () => {
-  const property = fc.asyncProperty(fc.scheduler(), async (scheduler) => {
+  const property = fc.property(fc.scheduler(), async (scheduler) => {
     const { addDevice, saved } = setUp(undefined, () => scheduler.schedule(Promise.resolve()));
     const devices = [addDevice(), addDevice()];
     for (const [i, { document }] of devices.entries())

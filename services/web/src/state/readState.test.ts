@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Event, Kind } from "../relay/events";
 import { HttpError } from "../relay/http";
 import { type Answer, type Mark, maxUnread, ReadState } from "./readState";
@@ -196,7 +196,7 @@ test("the notice of a push is unread for everyone but the pusher", async () => {
 
 test("two devices reach the model's counts, whatever the clocks and the order of delivery", () =>
   fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(step, { maxLength: 80, size: "max" }),
       fc.shuffledSubarray(["event", "signal", "request"] as const, { minLength: 3 }),
       async (steps, order) => {

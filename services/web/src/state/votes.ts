@@ -48,7 +48,7 @@ export async function fetchVotes(channel: string, targets: string[]): Promise<Ev
   if (targets.length === 0) return [];
   const filter = { kinds: [Kind.ForumVote], "#h": [channel], "#e": targets, limit: pageSize };
   const votes: Event[] = [];
-  for (let page = await queryStored(filter); ; ) {
+  for (let page = await queryStored(filter); ;) {
     votes.push(...page);
     const [oldest] = page.sort(oldestFirst);
     if (!oldest || page.length < pageSize) return votes;

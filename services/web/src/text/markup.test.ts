@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Lexer, Tokenizer } from "marked";
 import { documentHtml } from "./documentSyntax";
 import { codeBlock, endsInCodeBlock, findReferences, longestFirst, proseOf, toHtml } from "./markup";
@@ -169,7 +169,7 @@ test("a line that Markdown takes for a link's definition is shown", () => {
     );
 });
 
-test("no word of a chat message disappears", () => {
+test("no word of a chat message disappears", async () => {
   const marks = [
     "\n",
     "\n\n",
@@ -189,7 +189,7 @@ test("no word of a chat message disappears", () => {
     const html = chatHtml(parts.map((mark, i) => `w${i}w${mark}`).join(""));
     for (const i of parts.keys()) assert.ok(html.includes(`w${i}w`), html);
   });
-  fc.assert(property, { seed: 1, numRuns: 2000 });
+  await fc.assert(property, { seed: 1, numRuns: 2000 });
   for (const text of ['[a](https://a.test "note")', "[](https://a.test)"])
     assert.equal(chatHtml(text).replace(/<[^>]*>/g, ""), text);
 });

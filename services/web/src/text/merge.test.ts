@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Conflict, merge } from "./merge";
 
 const choose = (parts: (string | Conflict)[], side: keyof Conflict) =>
@@ -17,7 +17,7 @@ test("a conflict has only the lines that both have changed", () => {
   assert.equal(choose(merge("a\nmine", "a", "a\ntheirs"), "both"), "a\ntheirs\nmine");
 });
 
-test("keeping both versions loses no new line, and joins none", () => {
+test("keeping both versions loses no new line, and joins none", async () => {
   const edit = fc.constantFrom("keep", "keep", "change", "delete", "insert");
   const lines = fc.array(fc.record({ isBlank: fc.boolean(), mine: edit, theirs: edit }), { maxLength: 12 });
   const property = fc.property(lines, (specs) => {
@@ -32,5 +32,5 @@ test("keeping both versions loses no new line, and joins none", () => {
     for (const line of [...mine, ...theirs]) assert.ok(!line || base.includes(line) || merged.includes(line));
     for (const line of merged) assert.match(line, /^(\w+ \d+)?$/);
   });
-  fc.assert(property, { seed: 1, numRuns: 1000 });
+  await fc.assert(property, { seed: 1, numRuns: 1000 });
 });

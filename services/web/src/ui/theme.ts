@@ -1,4 +1,10 @@
-import { type ComboboxItem, type CSSVariablesResolver, createTheme, type OptionsFilter } from "@mantine/core";
+import {
+  type ComboboxItem,
+  type CSSVariablesResolver,
+  createTheme,
+  type OptionsFilter,
+  v8CssVariablesResolver,
+} from "@mantine/core";
 import { t } from "../i18n";
 import { matchNames } from "../text/match";
 
@@ -88,8 +94,8 @@ const accessibleColors = {
   "--mantine-color-error": "var(--bad)",
 };
 
-export const cssVariables: CSSVariablesResolver = () => ({
-  variables: {},
-  light: accessibleColors,
-  dark: accessibleColors,
-});
+/** The "v8" colors are translucent, so that a light button suits each of the app's backgrounds. */
+export const cssVariables: CSSVariablesResolver = (theme) => {
+  const { variables, light, dark } = v8CssVariablesResolver(theme);
+  return { variables, light: { ...light, ...accessibleColors }, dark: { ...dark, ...accessibleColors } };
+};

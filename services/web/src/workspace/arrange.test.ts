@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Channel } from "../state/channels";
 import { arrange, visibleRows } from "./arrange";
 
@@ -15,7 +15,7 @@ const anyChannel = fc.record({
   attention: fc.nat(1),
 });
 
-test("every unread channel has one row, or is counted by its collapsed section", () => {
+test("every unread channel has one row, or is counted by its collapsed section", async () => {
   const channels = fc.array(anyChannel, { maxLength: 200, size: "max" });
   const view = fc.record({ collapsed: fc.boolean(), onlyUnread: fc.boolean() });
   const property = fc.property(channels, view, (specs, view) => {
@@ -43,5 +43,5 @@ test("every unread channel has one row, or is counted by its collapsed section",
     assert.equal(signs, all.filter(({ unread }) => unread > 0).length);
     assert.equal(new Set(sections.map(({ key }) => key)).size, 4);
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
