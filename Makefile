@@ -34,7 +34,7 @@ FUZZTIME ?= 20s
 # instrumenting it makes signing and verification about 30 times slower.
 export RACE := -race -gcflags=github.com/decred/dcrd/...=-race=false -gcflags=github.com/btcsuite/btcd/...=-race=false \
 	-gcflags=github.com/consensys/gnark-crypto/...=-race=false
-# In Go 1.26, the timers of a synctest bubble share one context of the race detector, which crashes when
+# The timers of a synctest bubble share one context of the race detector, which crashes when
 # two threads fire them at once (go.dev/issue/78156). The detector also finds races on one thread. The
 # end-to-end tests have no bubbles, so they keep every core.
 RACE_WITH_SYNCTEST := $(RACE) -cpu 1
@@ -339,7 +339,7 @@ $(CHART_STAMP): | go
 	@touch $@
 
 # The S3 server for tests. It is not in tools/dev because of its many dependencies.
-VERSITYGW := v1.8.0
+VERSITYGW := v1.12.0
 versitygw: go
 	@[ -e .bin/stamp-versitygw-$(VERSITYGW) ] || { echo "building versitygw (first run only)" && GOWORK=off GOBIN=$(CURDIR)/.bin \
 		go install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW) && touch .bin/stamp-versitygw-$(VERSITYGW); }

@@ -11,7 +11,7 @@ jobs:
     # .ci/run installs its dependencies, which requires root on Debian. Debian 13 has the chart's Postgres.
     # The tests run Podman inside this container.
     container:
-      image: golang:1.26-trixie
+      image: golang:1.27-trixie
       options: --init --privileged --cgroupns=host --shm-size=1g
       volumes: [/var/lib/containers]
     timeout-minutes: 90 # with empty caches
@@ -21,7 +21,7 @@ jobs:
         with: {fetch-depth: 0, persist-credentials: false}
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
-        with: {node-version: 24}
+        with: {node-version: 26}
       - uses: actions/cache@v4
         with:
           path: |

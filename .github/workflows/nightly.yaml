@@ -20,7 +20,7 @@ jobs:
   # Debian 12 has Postgres 15, which is the oldest supported version.
   oldest-postgres:
     runs-on: ubuntu-24.04
-    container: {image: "golang:1.26-bookworm", options: --init}
+    container: {image: "golang:1.27-bookworm", options: --init}
     timeout-minutes: 60
     env: {GOFLAGS: -buildvcs=false, DEBIAN_FRONTEND: noninteractive}
     steps:

@@ -22,9 +22,9 @@ jobs:
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: actions/setup-go@v6
         # go.work has only the minimum version, which lacks later security fixes.
-        with: {go-version: "1.26", check-latest: true, cache: false}
+        with: {go-version: "1.27", check-latest: true, cache: false}
       - uses: actions/setup-node@v5
-        with: {node-version: 22}
+        with: {node-version: 26}
       # GoReleaser's hook would run the npm packages with the token in their environment.
       - run: make web
       - name: Draft the release

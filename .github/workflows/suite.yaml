@@ -11,7 +11,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The stalls and alerts suites mount a file system in order to fill it. Overload caps CPU time.
     container:
-      image: golang:1.26-trixie
+      image: golang:1.27-trixie
       options: --init --privileged --cgroupns=host --shm-size=1g
       volumes: [/var/lib/containers]
     timeout-minutes: 180
@@ -21,7 +21,7 @@ jobs:
         with: {persist-credentials: false, fetch-depth: 0} # the agents suite pushes this history to Gitea
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
-        with: {node-version: 24}
+        with: {node-version: 26}
       - uses: actions/setup-python@v6
         with: {python-version: "3.12"}
       - uses: actions/cache/restore@v4

@@ -39,7 +39,7 @@ jobs:
 
   advisories:
     runs-on: ubuntu-24.04
-    container: {image: "golang:1.26-trixie"}
+    container: {image: "golang:1.27-trixie"}
     timeout-minutes: 30
     env: {GOFLAGS: -buildvcs=false}
     steps:
@@ -47,5 +47,5 @@ jobs:
         with: {persist-credentials: false}
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
-        with: {node-version: 24}
+        with: {node-version: 26}
       - run: make advisories

@@ -3,7 +3,7 @@
 #   docker build -f deploy/agent/Dockerfile -t apiary/agent:dev -t localhost/apiary/agent:dev .
 #
 # To add your toolchains, start another Dockerfile with "FROM localhost/apiary/agent:dev".
-ARG GO=1.26
+ARG GO=1.27
 
 FROM --platform=$BUILDPLATFORM docker.io/library/golang:${GO}-bookworm AS helper
 COPY proto /src/proto
@@ -13,7 +13,7 @@ WORKDIR /src/services
 ARG TARGETARCH
 RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -ldflags '-s -w' -o /out/ ./agent/cmd/apiary-turn
 
-FROM docker.io/library/node:22-bookworm-slim
+FROM docker.io/library/node:26-bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates curl git procps ripgrep \
     && rm -rf /var/lib/apt/lists/*
 # The lock file lacks the programs' builds for other systems, which npm install accepts and npm ci does not.

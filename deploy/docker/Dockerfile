@@ -2,10 +2,10 @@
 # "make images ONLY=loadgen" also uses this file.
 #
 #   docker build -f deploy/docker/Dockerfile --build-arg SERVICE=gateway -t apiary/gateway:dev .
-ARG GO=1.26
+ARG GO=1.27
 ARG SERVICE=apiary
 
-FROM --platform=$BUILDPLATFORM docker.io/library/node:22-bookworm-slim AS web
+FROM --platform=$BUILDPLATFORM docker.io/library/node:26-bookworm-slim AS web
 WORKDIR /src/services/web
 COPY services/web/package.json services/web/package-lock.json services/web/.npmrc ./
 RUN --mount=type=cache,target=/root/.npm npm ci

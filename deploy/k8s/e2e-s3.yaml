@@ -29,7 +29,7 @@ spec:
   securityContext: {runAsNonRoot: true, runAsUser: 65532, seccompProfile: {type: RuntimeDefault}}
   containers:
     - name: s3
-      image: ghcr.io/versity/versitygw:v1.8.0
+      image: ghcr.io/versity/versitygw:v1.12.0
       args: [--quiet, posix, /buckets]
       env:
         - name: ROOT_ACCESS_KEY

@@ -141,8 +141,7 @@ func FuzzHTTPAuthHeader(f *testing.F) {
 // requireAuthError requires err to be one of the documented errors.
 func requireAuthError(t *testing.T, err error) {
 	t.Helper()
-	var malformed *wire.DecodeError
-	if errors.As(err, &malformed) {
+	if _, ok := errors.AsType[*wire.DecodeError](err); ok {
 		return
 	}
 	for _, known := range []error{

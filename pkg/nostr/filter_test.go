@@ -11,8 +11,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
-func ptr[T any](v T) *T { return &v }
-
 func TestFilter_Match(t *testing.T) {
 	t.Parallel()
 	alice, bob := nostrtest.PubKey("alice"), nostrtest.PubKey("bob")
@@ -35,12 +33,12 @@ func TestFilter_Match(t *testing.T) {
 		"other author":             {nostr.Filter{Authors: []nostr.PubKey{bob}}, false},
 		"kind":                     {nostr.Filter{Kinds: []nostr.Kind{1, 9}}, true},
 		"other kind":               {nostr.Filter{Kinds: []nostr.Kind{1}}, false},
-		"since, inclusive":         {nostr.Filter{Since: ptr(int64(100))}, true},
-		"since, later":             {nostr.Filter{Since: ptr(int64(101))}, false},
-		"until, inclusive":         {nostr.Filter{Until: ptr(int64(100))}, true},
-		"until, earlier":           {nostr.Filter{Until: ptr(int64(99))}, false},
-		"since after until":        {nostr.Filter{Since: ptr(int64(101)), Until: ptr(int64(99))}, false},
-		"limit is ignored":         {nostr.Filter{Limit: ptr(0)}, true},
+		"since, inclusive":         {nostr.Filter{Since: new(int64(100))}, true},
+		"since, later":             {nostr.Filter{Since: new(int64(101))}, false},
+		"until, inclusive":         {nostr.Filter{Until: new(int64(100))}, true},
+		"until, earlier":           {nostr.Filter{Until: new(int64(99))}, false},
+		"since after until":        {nostr.Filter{Since: new(int64(101)), Until: new(int64(99))}, false},
+		"limit is ignored":         {nostr.Filter{Limit: new(0)}, true},
 		"search is ignored":        {nostr.Filter{Search: "no match"}, true},
 		"tag":                      {nostr.Filter{Tags: cond('e', "x", "three")}, true},
 		"second value of a tag":    {nostr.Filter{Tags: cond('e', "two")}, false},
@@ -58,7 +56,7 @@ func TestFilter_Match(t *testing.T) {
 		"all attributes": {
 			nostr.Filter{
 				IDs: []nostr.ID{ev.ID}, Authors: []nostr.PubKey{alice}, Kinds: []nostr.Kind{9}, Tags: cond('e', "one"),
-				Since: ptr(int64(1)), Until: ptr(int64(200)),
+				Since: new(int64(1)), Until: new(int64(200)),
 			}, true,
 		},
 		"all attributes but one": {
@@ -158,7 +156,7 @@ func BenchmarkMatch(b *testing.B) {
 		Kinds:   []nostr.Kind{7, 9, 40002},
 		Authors: []nostr.PubKey{nostrtest.PubKey("bob"), nostrtest.PubKey("alice")},
 		Tags:    []nostr.TagCondition{{Name: 'h', Values: []string{"garden", "lobby"}}},
-		Since:   ptr(nostrtest.Epoch),
+		Since:   new(nostrtest.Epoch),
 	}
 	b.ReportAllocs()
 	for b.Loop() {

@@ -1,6 +1,6 @@
 module github.com/apiary-relay/apiary/tools/interop
 
-go 1.26.0
+go 1.27.0
 
 require github.com/nbd-wtf/go-nostr v0.52.3
 

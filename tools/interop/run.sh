@@ -8,9 +8,9 @@ cd "$(dirname "$0")/../.."
 root=$PWD
 
 for tool in node npm go; do
-	command -v "$tool" >/dev/null || { echo "the interop suite needs $tool: install Node 20 or newer with npm, and Go" >&2; exit 1; }
+	command -v "$tool" >/dev/null || { echo "the interop suite needs $tool: install Node.js 26 or newer with npm, and Go" >&2; exit 1; }
 done
-node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' || { echo "the interop suite needs Node 20 or newer, not $(node --version)" >&2; exit 1; }
+node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' || { echo "the interop suite needs Node.js 26 or newer, not $(node --version)" >&2; exit 1; }
 
 data=$(mktemp -d)
 chmod 755 "$data" # when started by root, Postgres runs as another user

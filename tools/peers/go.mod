@@ -1,6 +1,6 @@
 module github.com/apiary-relay/apiary/tools/peers
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/fiatjaf/eventstore v0.16.2

@@ -9,8 +9,7 @@ cd "$(dirname "$0")/../.."
 
 find_node() {
     command -v npm >/dev/null && node -e '
-        const [major, minor] = process.versions.node.split(".").map(Number)
-        if (!(major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19))) process.exit(1)
+        if (parseInt(process.versions.node) < 26) process.exit(1)
         console.log(process.execPath)'
 }
 
@@ -35,7 +34,7 @@ node)
         ln -s "$downloaded" .bin/nodejs
         PATH=$downloaded/bin:$PATH
     fi
-    find_node || give_up 'install Node.js 20.19, 22.12 or newer with npm, see https://nodejs.org/en/download'
+    find_node || give_up 'install Node.js 26 or newer with npm, see https://nodejs.org/en/download'
     ;;
 chromium)
     find_chromium || give_up 'install Chromium or Google Chrome, or set CHROMIUM to its path'

@@ -26,7 +26,7 @@ func BenchmarkDecode(b *testing.B) {
 		"long": wire.AppendClientEvent(nil,
 			nostrtest.Raw(nostrtest.Event(b, "alice", nostrtest.Content(strings.Repeat("0123456789", 6000))))),
 		"REQ": wire.AppendReq(nil, "subscription", nostr.Filter{
-			Kinds: []nostr.Kind{9, 7, 5}, Limit: ptr(50),
+			Kinds: []nostr.Kind{9, 7, 5}, Limit: new(50),
 			Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"3f0c9e52-8f0b-4f0e-9a53-0d1c6f0f9f51"}}},
 		}),
 		"CLOSE": wire.AppendClose(nil, "subscription"),

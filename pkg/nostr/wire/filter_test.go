@@ -11,8 +11,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
-func ptr[T any](v T) *T { return &v }
-
 func decodeFilter(s string) (nostr.Filter, error) {
 	return wire.DecodeFilter([]byte(s), wire.DefaultLimits())
 }
@@ -34,18 +32,18 @@ func TestDecodeFilter(t *testing.T) {
 		`{"#e":["x"],"#E":["y"]}`:           {Tags: append(cond('e', "x"), cond('E', "y")...)},
 		`{"#z":["\u0000","\u2028","😀",""]}`: {Tags: cond('z', "\x00", "\u2028", "😀", "")},
 		`{"\u0023t":["x"]}`:                 {Tags: cond('t', "x")},
-		`{"since":1,"until":2,"limit":3}`:   {Since: ptr(int64(1)), Until: ptr(int64(2)), Limit: ptr(3)},
-		`{"since":-1}`:                      {Since: ptr(int64(-1))},
-		`{"since":-0}`:                      {Since: ptr(int64(0))},
-		`{"since":9007199254740993}`:        {Since: ptr(int64(1<<53 + 1))},
-		`{"until":9223372036854775807}`:     {Until: ptr(int64(math.MaxInt64))},
-		`{"since":-9223372036854775808}`:    {Since: ptr(int64(math.MinInt64))},
-		`{"limit":0}`:                       {Limit: ptr(0)},
-		`{"limit":9007199254740993}`:        {Limit: ptr(math.MaxInt32)},
+		`{"since":1,"until":2,"limit":3}`:   {Since: new(int64(1)), Until: new(int64(2)), Limit: new(3)},
+		`{"since":-1}`:                      {Since: new(int64(-1))},
+		`{"since":-0}`:                      {Since: new(int64(0))},
+		`{"since":9007199254740993}`:        {Since: new(int64(1<<53 + 1))},
+		`{"until":9223372036854775807}`:     {Until: new(int64(math.MaxInt64))},
+		`{"since":-9223372036854775808}`:    {Since: new(int64(math.MinInt64))},
+		`{"limit":0}`:                       {Limit: new(0)},
+		`{"limit":9007199254740993}`:        {Limit: new(math.MaxInt32)},
 		`{"search":"best nostr apps"}`:      {Search: "best nostr apps"},
 		`{"search":""}`:                     {},
 		`{"ids":[]}`:                        {MatchesNothing: true},
-		`{"kinds":[],"limit":1}`:            {MatchesNothing: true, Limit: ptr(1)},
+		`{"kinds":[],"limit":1}`:            {MatchesNothing: true, Limit: new(1)},
 		`{"#e":[]}`:                         {MatchesNothing: true},
 		`{"authors":[],"kinds":[1]}`:        {MatchesNothing: true, Kinds: []nostr.Kind{1}},
 		`{"#p":["not a key"]}`:              {Tags: cond('p', "not a key")},

@@ -33,7 +33,7 @@ func TestAppend_AllFrameTypes(t *testing.T) {
 		`x["AUTH",{"id":1}]`:                              wire.AppendClientAuth(x, raw),
 		`x["CLOSE","s"]`:                                  wire.AppendClose(x, "s"),
 		`x["REQ","s",{"kinds":[1],"limit":0},{}]`: wire.AppendReq(x, "s",
-			nostr.Filter{Kinds: []nostr.Kind{1}, Limit: ptr(0)}, nostr.Filter{}),
+			nostr.Filter{Kinds: []nostr.Kind{1}, Limit: new(0)}, nostr.Filter{}),
 		`x["COUNT","s",{"ids":[]}]`: wire.AppendCountReq(x, "s", nostr.Filter{MatchesNothing: true}),
 	} {
 		require.Equal(t, want, string(got))

@@ -171,8 +171,7 @@ func report(name string, cfg any, err error, std Streams) int {
 		// Trim the prefix that lifecycle adds, which would repeat the program name.
 		_, _ = fmt.Fprintf(std.Err, "%s: %s\n", name, strings.TrimPrefix(err.Error(), "run "+name+": "))
 	}
-	var usage *config.UsageError
-	if errors.As(err, &usage) {
+	if usage, ok := errors.AsType[*config.UsageError](err); ok {
 		_, _ = fmt.Fprintf(std.Err, "Run \"%s --help\" for usage.\n", usage.Command)
 	}
 	return code

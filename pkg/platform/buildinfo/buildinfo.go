@@ -20,7 +20,7 @@ type Info struct {
 	Commit string
 	// Dirty is set if the working tree had uncommitted changes.
 	Dirty bool
-	// Go is the toolchain, such as go1.26.8.
+	// Go is the toolchain, such as go1.27.5.
 	Go string
 }
 
@@ -54,7 +54,7 @@ func newInfo(version string, build *debug.BuildInfo) Info {
 	return info
 }
 
-// String returns a summary such as "v1.2.3 (0123456789ab, modified) go1.26.8".
+// String returns a summary such as "v1.2.3 (0123456789ab, modified) go1.27.5".
 func (i Info) String() string {
 	s := i.Version
 	if i.Commit != "" {

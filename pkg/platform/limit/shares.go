@@ -3,6 +3,7 @@ package limit
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -205,8 +206,8 @@ func (p *Permit) close(passed int) {
 		c.claimed -= c.n
 	}
 	// The last cap goes first, because its waiters are ahead of those that an earlier cap lets through.
-	for i := len(p.claims) - 1; i >= 0; i-- {
-		a := p.claims[i].account
+	for _, claim := range slices.Backward(p.claims) {
+		a := claim.account
 		a.serveWaiters()
 		a.permits--
 		if a.permits == 0 {

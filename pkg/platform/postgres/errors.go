@@ -29,8 +29,7 @@ const (
 )
 
 func code(err error) string {
-	var pg *pgconn.PgError
-	if errors.As(err, &pg) {
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return pg.Code
 	}
 	return ""
@@ -99,8 +98,7 @@ func IsUnavailable(err error) bool {
 
 // ConstraintName returns the name of the violated constraint, or "" if there is none.
 func ConstraintName(err error) string {
-	var pg *pgconn.PgError
-	if errors.As(err, &pg) {
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return pg.ConstraintName
 	}
 	return ""

@@ -11,6 +11,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -99,8 +100,8 @@ func (t *Telemetry) Handler() http.Handler {
 // Shutdown flushes buffered data and stops the SDK's goroutines, giving up when ctx is done.
 func (t *Telemetry) Shutdown(ctx context.Context) error {
 	var errs []error
-	for i := len(t.shutdown) - 1; i >= 0; i-- {
-		errs = append(errs, t.shutdown[i](ctx))
+	for _, shutdown := range slices.Backward(t.shutdown) {
+		errs = append(errs, shutdown(ctx))
 	}
 	t.shutdown = nil
 	return errors.Join(errs...)

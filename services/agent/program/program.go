@@ -129,7 +129,7 @@ func (p Program) InstallAdvice(inContainer bool) string {
 	case p.IsKnown() && inContainer:
 		return `base the image on the one that "make agent-image" builds`
 	case p.IsKnown():
-		return fmt.Sprintf(`install Node.js 22 and Git, and run "npm install -g %s@%s"`, p.Package, p.Version)
+		return fmt.Sprintf(`install Node.js 26 and Git, and run "npm install -g %s@%s"`, p.Package, p.Version)
 	case inContainer:
 		return "name " + Names() + ", or a command in the image that speaks ACP"
 	}

@@ -197,8 +197,8 @@ func (w *walk) terminal(name string) (*terminal, error) {
 
 // close closes the terminals in reverse order, so that clients stop before the server.
 func (w *walk) close(ctx context.Context) (err error) {
-	for i := len(w.opened) - 1; i >= 0; i-- {
-		err = errors.Join(err, w.opened[i].close(context.WithoutCancel(ctx)))
+	for _, opened := range slices.Backward(w.opened) {
+		err = errors.Join(err, opened.close(context.WithoutCancel(ctx)))
 	}
 	return err
 }

@@ -69,7 +69,7 @@ func (b bindings) matchLine(want, got string) bool {
 // matchLines returns an error unless got matches want.
 func (b bindings) matchLines(want, got []string) error {
 	at := 0
-	for i := 0; i < len(want); i++ {
+	for i := range want {
 		if want[i] != wildcard {
 			if at >= len(got) || !b.matchLine(want[i], got[at]) {
 				return mismatch(want, got)

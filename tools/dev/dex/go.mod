@@ -1,11 +1,8 @@
 module github.com/apiary-relay/apiary/tools/dev/dex
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/dexidp/dex/cmd/dex
-
-// Dex 2.45.1. Its tags are not module versions, because its module path has no major version.
-require github.com/dexidp/dex v0.0.0-20260303133905-11d2eeb52b42 // indirect
 
 require (
 	ariga.io/atlas v0.32.1-0.20250325101103-175b25e1c1b9 // indirect
@@ -31,6 +28,8 @@ require (
 	github.com/coreos/go-oidc/v3 v3.17.0 // indirect
 	github.com/coreos/go-semver v0.3.1 // indirect
 	github.com/coreos/go-systemd/v22 v22.5.0 // indirect
+	// Dex 2.45.1. Its tags are not module versions, because its module path has no major version.
+	github.com/dexidp/dex v0.0.0-20260303133905-11d2eeb52b42 // indirect
 	github.com/dexidp/dex/api/v2 v2.4.0 // indirect
 	github.com/felixge/httpsnoop v1.0.4 // indirect
 	github.com/fsnotify/fsnotify v1.9.0 // indirect

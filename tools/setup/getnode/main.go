@@ -12,14 +12,14 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/download"
 )
 
-const version = "v22.14.0"
+const version = "v26.15.1"
 
 // checksums must match the .tar.gz entries in the release's SHASUMS256.txt.
 var checksums = map[string]string{
-	"darwin-amd64": "6698587713ab565a94a360e091df9f6d91c8fadda6d00f0cf6526e9b40bed250",
-	"darwin-arm64": "e9404633bc02a5162c5c573b1e2490f5fb44648345d64a958b17e325729a5e42",
-	"linux-amd64":  "9d942932535988091034dc94cc5f42b6dc8784d6366df3a36c4c9ccb3996f0c2",
-	"linux-arm64":  "8cf30ff7250f9463b53c18f89c6c606dfda70378215b2c905d0a9a8b08bd45e0",
+	"darwin-amd64": "e03baed9ebdf74d98987bff133984d3546458ace517fe6669c6e995ff0c61a32",
+	"darwin-arm64": "61736b6519adcc3142aba5a7cffe0763cd750f96b58a27ea4c95f109d9fe6515",
+	"linux-amd64":  "1866b4e5a0116e006cdffd40c32980429760613406df18fa5e8900efd0a662cd",
+	"linux-arm64":  "445cbe20f8dd106dabd470c81bcb0f7758684dac81dc2b68dffcb8af6de927b5",
 }
 
 func main() {

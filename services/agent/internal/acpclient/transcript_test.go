@@ -266,7 +266,7 @@ func TestTranscript_MasksASecretThatArrivesInParts(t *testing.T) {
 	t.Parallel()
 	w := Transcript{Secrets: mask.Secrets{}.With(testSecret)}
 	w.apply(acp.StartToolCall("1", "git remote -v"))
-	for _, part := range strings.Split("origin "+testSecret+".", "") {
+	for part := range strings.SplitSeq("origin "+testSecret+".", "") {
 		delta, err := json.Marshal(map[string]any{
 			"sessionUpdate": "tool_call_update", "toolCallId": "1",
 			"_meta": map[string]any{"terminal_output_delta": map[string]string{"data": part}},

@@ -38,7 +38,7 @@ func TestProgramLog_MasksASecretThatArrivesInParts(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	log := &programLog{out: &out, secrets: mask.Secrets{}.With(testSecret)}
-	for _, part := range strings.Split("ghp_ is in "+testSecret+".\n", "") {
+	for part := range strings.SplitSeq("ghp_ is in "+testSecret+".\n", "") {
 		io.WriteString(log, part+"\r")
 	}
 	require.Equal(t, "program| ghp_ is in ***.\n", out.String())

@@ -83,8 +83,7 @@ func closeDataDir(dir *datadir.Dir, p *process) error {
 // explainDataDirError adds a remedy to an error from datadir.Open.
 func explainDataDirError(err error) error {
 	how := howToSet("APIARY_DATA", "make up DATA=dir, apiary serve --data dir")
-	var locked *datadir.LockedError
-	if errors.As(err, &locked) {
+	if locked, ok := errors.AsType[*datadir.LockedError](err); ok {
 		return fmt.Errorf("%w; stop it or choose another directory (%s)", locked, how)
 	}
 	return fmt.Errorf("%w; choose another directory (%s)", err, how)

@@ -95,8 +95,7 @@ func TestOwnerQuota_ExactUnderConcurrency(t *testing.T) {
 		group.Go(func() error {
 			_, err := f.Communities.CreateCommunity(t.Context(),
 				communities.Spec{Host: fmt.Sprintf("n%d.example", n), Access: api.AccessOpen, Owner: &alice})
-			var quotaErr *communities.OwnerQuotaError
-			if errors.As(err, &quotaErr) {
+			if _, ok := errors.AsType[*communities.OwnerQuotaError](err); ok {
 				rejected.Add(1)
 				return nil
 			}

@@ -153,7 +153,7 @@ func TestMerge_NamesTenConflicts(t *testing.T) {
 	f, base, fix := branched(t)
 	ours := files{}
 	theirs := files{}
-	for _, name := range strings.Split("abcdefghijk", "") {
+	for name := range strings.SplitSeq("abcdefghijk", "") {
 		ours[name] = "ours"
 		theirs[name] = "theirs"
 	}

@@ -185,7 +185,7 @@ func flattenTags(e *nostr.Event) *nostr.Event {
 
 // matchesSearch reports whether all words of a NIP-50 query are in the content.
 func matchesSearch(query string, e *nostr.Event) bool {
-	for _, word := range strings.Fields(strings.ToLower(query)) {
+	for word := range strings.FieldsSeq(strings.ToLower(query)) {
 		if !strings.Contains(word, ":") && !strings.Contains(strings.ToLower(e.Content), word) {
 			return false
 		}
