@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -89,7 +91,7 @@ func decodeJSON(body []byte, v any) error {
 		return fault.New(fault.Invalid, "unexpected data after the JSON object")
 	}
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		message := jsonPath(e.Field) + " has the wrong type or is out of range; send " + jsonType(e.Type)
+		message := e.Field + " has the wrong type or is out of range; send " + jsonType(e.Type)
 		return fault.Wrap(fault.Invalid, message, err)
 	}
 	// encoding/json has no error type for unknown fields.
@@ -144,27 +146,12 @@ func jsonType(t reflect.Type) string {
 	return "an object"
 }
 
-// jsonPath removes the names of embedded Go structs, which are capitalized, from the start of a path.
-func jsonPath(path string) string {
-	for {
-		first, rest, nested := strings.Cut(path, ".")
-		if !nested || first == strings.ToLower(first) {
-			return path
-		}
-		path = rest
-	}
-}
-
-// encodeJSON does not escape HTML characters, which would change signed events and audit entries.
+// encodeJSON escapes neither HTML characters nor line separators, which would change signed events and audit entries.
 func encodeJSON(v any) ([]byte, error) {
 	if verbatim, ok := v.(interface{ Bytes() []byte }); ok {
 		return verbatim.Bytes(), nil
 	}
-	var body bytes.Buffer
-	e := json.NewEncoder(&body)
-	e.SetEscapeHTML(false)
-	err := e.Encode(v)
-	return bytes.TrimSuffix(body.Bytes(), []byte{'\n'}), err
+	return jsonv2.Marshal(v, json.DefaultOptionsV1(), jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false))
 }
 
 // WriteJSON sends v as an uncacheable JSON response. Only raw handlers need it.

@@ -33,7 +33,7 @@ func TestDecode_RequiresOneObjectWithKnownFields(t *testing.T) {
 		`[]`:                                    `the body must be a JSON object`,
 		`{"max_uses":`:                          `the body is not valid JSON: unexpected end of JSON input`,
 		`{"max_uses":3,"ids":["ab"]}`:           `ids is invalid: expected 64 lowercase hex digits`,
-		`{"ids":[7]}`:                           `ids has the wrong type or is out of range; send a string`,
+		`{"ids":[7]}`:                           `ids.0 has the wrong type or is out of range; send a string`,
 		``:                                      `the body must be a JSON object`,
 	} {
 		err := decodeJSON([]byte(body), &options{})
