@@ -211,6 +211,9 @@ linters:
       # contextcheck does not always report findings that span packages.
       - text: is unused for linter "contextcheck"
         linters: [nolintlint]
+      # Operators already have X25519 keys for their backups. ParseRecipients also accepts post-quantum ones.
+      - text: 'SA1019: filippo\.io/age\.(ParseRecipients|GenerateX25519Identity) '
+        linters: [staticcheck]
       # Struct tags and linter directives cannot be wrapped.
       - source: 'help:"|//nolint:'
         linters: [lll]

@@ -88,7 +88,7 @@ func (c *Client) parseEmoji(author nostr.PubKey, tag nostr.Tag) (_ Emoji, ok boo
 	if rest, isSocket := strings.CutPrefix(base, "ws"); isSocket {
 		base = "http" + rest
 	}
-	local, err := url.JoinPath(base, "media", file)
+	local, err := url.JoinPath(base, "media", url.PathEscape(file))
 	return Emoji{Name: nameOfEmoji(tag), URL: local, Author: author}, err == nil
 }
 

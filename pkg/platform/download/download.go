@@ -110,7 +110,7 @@ func (a Archive) installAt(ctx context.Context, dir string, progress io.Writer) 
 
 // checkWritable creates dir if necessary, so that a download is not wasted.
 func checkWritable(dir string) error {
-	if err := os.MkdirAll(dir, dirMode); err != nil {
+	if err := os.MkdirAll(dir, dirMode); err != nil { //nolint:gosec // see dirMode
 		return err
 	}
 	probe, err := os.MkdirTemp(dir, ".probe-")

@@ -33,7 +33,7 @@ func unpack(name string, data []byte, dir string) (err error) {
 	if err := extract(tar.NewReader(stream), staging); err != nil {
 		return err
 	}
-	if err := os.Chmod(staging, dirMode); err != nil {
+	if err := os.Chmod(staging, dirMode); err != nil { //nolint:gosec // see dirMode
 		return err
 	}
 	if err := writeManifest(staging); err != nil {

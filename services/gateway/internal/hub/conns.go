@@ -118,7 +118,7 @@ const minPause = 50 * time.Millisecond
 func (c *Conns) Drain(ctx context.Context, window time.Duration, deadline time.Time) {
 	c.Refuse()
 	all := c.Members()
-	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] }) //nolint:gosec // not security sensitive
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	begin := time.Now()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
