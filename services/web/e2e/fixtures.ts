@@ -104,7 +104,11 @@ export const test = base.extend<Fixtures, WorkerFixtures>({
 type Scope = Page | Locator;
 
 export const button = (scope: Scope, name: string) => scope.getByRole("button", { name, exact: true });
-export const field = (scope: Scope, name: string) => scope.getByRole("textbox", { name, exact: true });
+/** A field that takes text, with or without a list of options. */
+export const field = (scope: Scope, name: string) =>
+  scope
+    .getByRole("textbox", { name, exact: true })
+    .or(scope.getByRole("combobox", { name, exact: true }).and(scope.locator("input")));
 export const link = (scope: Scope, name: string) => scope.getByRole("link", { name });
 export const message = (scope: Scope, text: string) => scope.getByRole("article").filter({ hasText: text });
 export const composer = (scope: Scope) => scope.getByPlaceholder(/^(Message |Reply)/).last();
