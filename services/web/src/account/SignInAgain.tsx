@@ -40,6 +40,7 @@ export function SignInAgain() {
       title={t("Confirm that it is you")}
       opened={opened}
       onClose={cancel}
+      closeOnEscape={false} // cancelOnEscape does that
       closeOnClickOutside={false} // the click that returns to this window must not cancel
       returnFocus={false} // keepFocus does that
       withCloseButton={false}

@@ -159,15 +159,17 @@ interface FileCardProps extends PropsWithChildren {
 }
 
 function FileCard({ file, icon, label, onClick, children }: FileCardProps) {
+  const size = formatBytes(Number(file.size) || 0);
+  // For voice control, the button's name has all of its visible text.
   return (
-    <UnstyledButton className="card file" aria-label={label} onClick={onClick}>
+    <UnstyledButton className="card file" aria-label={label && `${label}, ${size}`} onClick={onClick}>
       <span className="icon-tile">{icon}</span>
       <Box flex={1} miw={0}>
         <Text fw={550} truncate>
           {nameOf(file)}
         </Text>
         <Text size="xs" c="dimmed">
-          {formatBytes(Number(file.size) || 0)}
+          {size}
         </Text>
       </Box>
       {children}
