@@ -70,7 +70,7 @@ test("a company account is the same person in a new browser", async ({ owner, ne
   await admin.getByLabel("Require company sign-in").check();
   await button(admin, "Connect provider").click();
   await expect(admin.getByRole("alert")).toContainText("Enter member groups or email domains");
-  await admin.getByRole("textbox", { name: "Email domains" }).fill("example.com");
+  await admin.getByRole("combobox", { name: "Email domains" }).fill("example.com");
   await admin.keyboard.press("Enter");
   await button(admin, "Connect provider").click();
   await check(admin, "require-sign-in", "1 person has not linked a company account");

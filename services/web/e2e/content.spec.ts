@@ -104,9 +104,9 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
     });
     await bob.publish(Kind.Chat, { ...general, imeta: await bob.upload("clip.webm", Buffer.from(clip)) });
     await bob.publish(Kind.Chat, { ...general, imeta: await bob.upload("memo.wav", silence()) });
-    await button(page, "Play memo.wav").click();
+    await page.getByRole("button", { name: "Play memo.wav" }).click();
     await expect(page.locator("audio")).toHaveJSProperty("duration", 1);
-    await button(page, "Play clip.webm").click();
+    await page.getByRole("button", { name: "Play clip.webm" }).click();
     await expect(page.locator("video")).toHaveJSProperty("videoWidth", 300);
   });
 
@@ -170,7 +170,7 @@ test("an attached patch or log opens in the app, and a screenshot is legible", a
   await page.locator("input[type=file]").setInputFiles({ name: "fix.diff", mimeType: "text/plain", buffer });
   await expect(button(page, "Remove fix.diff")).toBeVisible();
   await button(page, "Send").click();
-  await button(page, "View fix.diff").click();
+  await page.getByRole("button", { name: "View fix.diff" }).click();
   await expect(page.getByRole("dialog").locator(".hljs-addition")).toHaveText("+new");
   await page.keyboard.press("Escape");
 
@@ -179,6 +179,6 @@ test("an attached patch or log opens in the app, and a screenshot is legible", a
   await owner.publish(Kind.Chat, { h: "general", imeta: await owner.upload("app.log", "disk full") }, "Log");
   await expect(page.getByAltText("shot.png")).toHaveJSProperty("naturalWidth", 1360);
   expect((await button(page, "View shot.png").boundingBox())?.width).toBe(720);
-  await button(page, "View app.log").click();
+  await page.getByRole("button", { name: "View app.log" }).click();
   await expect(page.getByRole("dialog").locator("code")).toHaveText("disk full");
 });

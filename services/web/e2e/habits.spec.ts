@@ -140,7 +140,10 @@ test("a PDF opens in the browser's viewer", async ({ owner, newPage }) => {
   const page = await openAs(await newPage(), owner);
   test.skip(!(await page.evaluate(() => navigator.pdfViewerEnabled)), "this browser has no viewer");
   await owner.publish(Kind.Chat, { ...general, imeta: await owner.upload("plan.pdf", await page.pdf()) });
-  const [tab] = await Promise.all([page.waitForEvent("popup"), button(page, "View plan.pdf").click()]);
+  const [tab] = await Promise.all([
+    page.waitForEvent("popup"),
+    page.getByRole("button", { name: "View plan.pdf" }).click(),
+  ]);
   await tab.waitForURL(/^blob:/);
   expect(await tab.evaluate(() => document.contentType)).toBe("application/pdf");
 });

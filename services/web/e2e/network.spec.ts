@@ -234,7 +234,7 @@ test("a video that may hold a location is sent only if the user chooses the orig
     await expect(page.getByRole("dialog")).toContainText("clip.flv may show where it was taken");
   };
   await attach();
-  await expect(page.getByRole("dialog").locator(":focus")).toBeVisible(); // it takes keys from then on
+  await expect(page.locator("[role=dialog]:focus-within")).toBeVisible(); // it takes keys from then on
   await page.keyboard.press("Escape");
   await expect(page.getByText("GPS position could not be removed")).toBeVisible();
   await expect(button(page, "Remove clip.flv")).toBeHidden();

@@ -25,6 +25,7 @@ const phoneWidth = 390;
 /** Names, units and examples, which are the same in every language. */
 const invariants = [
   "Apiary is loading", // it is shown before any script
+  "autosize measurement", // Mantine hides this field, also from screen readers
   "Acme; ABCD-EFGH; design; ship-it",
   "Ask Maya", // personal.spec.ts sends this note encrypted
   "B; KiB; MiB; GiB",

@@ -82,7 +82,10 @@ test("Back closes what is open, and otherwise goes back", async ({ owner, newPag
   await openDrawer(page);
   await link(page, "sales").tap();
 
-  for (const open of [() => button(page, "View notes.txt").tap(), () => openDrawer(page)]) {
+  for (const open of [
+    () => page.getByRole("button", { name: "View notes.txt" }).tap(),
+    () => openDrawer(page),
+  ]) {
     await expect(dialog).toBeHidden();
     await open();
     await expect(dialog).toBeVisible();
@@ -90,7 +93,7 @@ test("Back closes what is open, and otherwise goes back", async ({ owner, newPag
     await expect(dialog).toBeHidden();
     await expect(title).toHaveText("sales");
   }
-  await button(page, "View notes.txt").tap();
+  await page.getByRole("button", { name: "View notes.txt" }).tap();
   await button(dialog, "Close").tap();
   await expect(dialog).toBeHidden();
   await back();
