@@ -161,6 +161,24 @@ func TestS3_DoesNotTakeAnOlderObjectForItsUpload(t *testing.T) {
 	require.ErrorContains(t, store.Stream(t.Context(), "archive", writeAll([]byte("new"))), "NoSuchUpload")
 }
 
+func TestS3_StreamFailsIfTheServerHasOnlyClaimedToFinish(t *testing.T) {
+	t.Parallel()
+	cfg := s3test.StandIn(t)
+	direct, err := objstore.NewS3(cfg)
+	require.NoError(t, err)
+	require.NoError(t, direct.Stream(t.Context(), "older", writeAll([]byte("old"))))
+	for _, found := range []string{"missing", "older"} {
+		store, err := objstore.NewS3(s3test.Faulty(t, cfg, func(r *http.Request) s3test.Fault {
+			if r.Method == http.MethodHead {
+				r.URL.Path = strings.Replace(r.URL.Path, "archive", found, 1)
+			}
+			return s3test.Forward
+		}))
+		require.NoError(t, err)
+		require.ErrorContains(t, store.Stream(t.Context(), "archive", writeAll([]byte("new"))), "does not have", found)
+	}
+}
+
 func TestS3_ResumesADownload(t *testing.T) {
 	t.Parallel()
 	var ranges atomic.Int32

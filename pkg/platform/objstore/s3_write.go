@@ -27,7 +27,10 @@ const (
 	uploadMetadata = "Upload"
 )
 
-var errTooLong = errors.New("the stream exceeds 625 GiB")
+var (
+	errTooLong    = errors.New("the stream exceeds 625 GiB")
+	errUnfinished = errors.New("the server has accepted the upload, but does not have the object")
+)
 
 // Put implements Store. It sends a single request, because an interrupted multipart upload would leave its parts in
 // the bucket. The request has a checksum, which a bucket with Object Lock requires.
@@ -167,15 +170,19 @@ func (u *upload) complete() error {
 	client := u.store.client
 	return u.send(func(ctx context.Context) error {
 		_, err := client.CompleteMultipartUpload(ctx, u.store.bucket, u.key, u.id, u.parts, minio.PutObjectOptions{})
-		if minio.ToErrorResponse(err).Code != minio.NoSuchUpload {
+		if err != nil && minio.ToErrorResponse(err).Code != minio.NoSuchUpload {
 			return err
 		}
-		// An earlier request may have completed the upload, and lost its response.
-		switch info, statErr := client.StatObject(ctx, u.store.bucket, u.key, minio.StatObjectOptions{}); {
-		case statErr == nil && info.UserMetadata[uploadMetadata] == u.mark:
+		// An earlier request may have lost its response. If it has completed the upload, S3 knows no such upload. If
+		// it is still running, some servers already report success. So the object decides, if it can be read.
+		info, statErr := client.StatObject(ctx, u.store.bucket, u.key, minio.StatObjectOptions{})
+		switch mark := info.UserMetadata[uploadMetadata]; {
+		case mark == u.mark:
 			return nil
 		case statErr != nil && u.store.isTransient(statErr):
 			return statErr
+		case err == nil && (mark != "" || minio.ToErrorResponse(statErr).Code == minio.NoSuchKey):
+			return errUnfinished
 		}
 		return err
 	})
