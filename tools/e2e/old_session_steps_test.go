@@ -134,7 +134,7 @@ func triesGroups(x *oldTheft) {
 	x.refused(x.request(http.MethodPatch, "/scim/v2/Users/"+user.ID, json.RawMessage(`{
 		"schemas":["urn:ietf:params:scim:api:messages:2.0:PatchOp"],
 		"Operations":[{"op":"replace","path":"active","value":false}]}`)))
-	x.refused(x.request(http.MethodDelete, "/scim/v2/Users/"+user.ID, nil, nil))
+	x.refused(x.request(http.MethodDelete, "/scim/v2/Users/"+user.ID, nil))
 }
 
 func triesAutomation(x *oldTheft) {
