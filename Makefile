@@ -34,6 +34,8 @@ FUZZTIME ?= 20s
 # instrumenting it makes signing and verification about 30 times slower.
 export RACE := -race -gcflags=github.com/decred/dcrd/...=-race=false -gcflags=github.com/btcsuite/btcd/...=-race=false \
 	-gcflags=github.com/consensys/gnark-crypto/...=-race=false
+# Excluded packages would call the allocators for fixed sizes, which do not tell the detector that memory is new.
+RACE_ENV := GOEXPERIMENT=nosizespecializedmalloc
 # The timers of a synctest bubble share one context of the race detector, which crashes when
 # two threads fire them at once (go.dev/issue/78156). The detector also finds races on one thread. The
 # end-to-end tests have no bubbles, so they keep every core.
@@ -83,9 +85,9 @@ SUITES := static go race conformance modules new-user interop web browsers walkt
 pg_in_memory = $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 4 * 2^20 {print "-dir /dev/shm"}')
 # Without the race detector, tests mostly wait for timers and servers, so more packages than cores run.
 overcommit = $$(($$(getconf _NPROCESSORS_ONLN) + 2))
-# The arguments are the packages and additional flags. Callers list tools/e2e first, because it is
+# The arguments are the packages, additional flags and variables. Callers list tools/e2e first, because it is
 # the slowest package. make lint runs go vet.
-go_test = go run ./tools/pgtmp $(pg_in_memory) -- \
+go_test = go run ./tools/pgtmp $(pg_in_memory) -- env $(3) \
 	gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped -- \
 	-vet=off -timeout=45m $(2) $(ARGS) $(or $(PACKAGES),$(1))
 
@@ -108,7 +110,7 @@ coverage: go gotestsum ## Report the statements of pkg and services that make te
 DELIVERY := ./services/gateway/... ./services/fanout/... ./services/ingest/internal/write/commit \
 	./services/ingest/internal/write/verify
 ci/race: go gotestsum
-	@$(call go_test,$(DELIVERY),$(RACE_WITH_SYNCTEST) -p 3)
+	@$(call go_test,$(DELIVERY),$(RACE_WITH_SYNCTEST) -p 3,$(RACE_ENV))
 
 # The other steps of make ci are parts of the suites go, race, conformance, new-user and web.
 suite/static:
@@ -130,8 +132,8 @@ CONCURRENT := $(DELIVERY) ./pkg/nostr/client ./pkg/sdk/... \
 	./services/ingest ./services/ingest/internal/chat/presence ./services/search ./services/workflow/internal/engine
 
 suite/race: go $(PROGRAMS) gotestsum
-	@$(call go_test,$(CONCURRENT),-tags integration $(RACE_WITH_SYNCTEST) -p 3 -shuffle=on)
-	@$(if $(PACKAGES),,$(call go_test,./tools/e2e,$(RACE) -run '^Test(AccessMatrix_)?Split(_Rules)?$$'))
+	@$(call go_test,$(CONCURRENT),-tags integration $(RACE_WITH_SYNCTEST) -p 3 -shuffle=on,$(RACE_ENV))
+	@$(if $(PACKAGES),,$(call go_test,./tools/e2e,$(RACE) -run '^Test(AccessMatrix_)?Split(_Rules)?$$',$(RACE_ENV)))
 
 # Each module must build outside the workspace. go list -export compiles without linking.
 suite/modules: go
