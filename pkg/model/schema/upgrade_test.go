@@ -129,6 +129,22 @@ VALUES (1, sha256('ann'), '', sha256('bob'), now() - interval '1 year')`)
 		`SELECT kept_since > now() - interval '1 day' FROM ingest.banned_pubkeys`))
 }
 
+func TestUpgrade_RebuildsTheSearchIndexesOfAnOlderUnicode(t *testing.T) {
+	prereq.Slow(t)
+	t.Parallel()
+	url := released.NewDatabase(t, "0.10.0")
+	conn := connect(t, url)
+	_, err := conn.Exec(t.Context(), `
+INSERT INTO ingest.communities (name, archived_at, deleting_at)
+VALUES ('Indexed', NULL, NULL), ('Half rebuilt', NULL, NULL), ('Archived', now(), NULL), ('Deleted', now(), now());
+INSERT INTO search.rebuilds SELECT id, 1000, 250 FROM ingest.communities WHERE name = 'Half rebuilt'`)
+	require.NoError(t, err)
+	require.NoError(t, migrate.Up(t.Context(), url))
+	require.ElementsMatch(t, []string{"Indexed", "Half rebuilt", "Archived"}, collect(t, conn, pgx.RowTo[string], `
+SELECT c.name FROM search.rebuilds r JOIN ingest.communities c ON c.id = r.community_id
+WHERE r.ord > 1000 AND r.scanned = 0`))
+}
+
 func TestUpgrade_PlacesThreads(t *testing.T) {
 	prereq.Slow(t)
 	t.Parallel()

@@ -2,8 +2,8 @@
 //
 // Both go through the same tokenizer, so text copied from a message finds that message. A document
 // is stored as its tokens, each surrounded by spaces. A phrase matches if it is a substring of that
-// string. Changing the tokenizer requires a migration that resets each community's row in
-// search.rebuilds, as search.request_rebuild does. A migration cannot call that function.
+// string. Changing the tokenizer or its version of Unicode requires a migration that resets each
+// community's row in search.rebuilds. A migration cannot call search.request_rebuild.
 package fulltext
 
 import (

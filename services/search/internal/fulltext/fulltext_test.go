@@ -4,9 +4,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/text/cases"
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
@@ -18,6 +21,17 @@ func TestKinds(t *testing.T) {
 		require.False(t, IsIndexed(k), k)
 	}
 	require.True(t, IsIndexed(9))
+}
+
+// A character that Unicode has not assigned yet is a separator, so a new version of Go can change the tokenizer.
+func TestTokenize_UsesTheUnicodeOfStoredDocuments(t *testing.T) {
+	t.Parallel()
+	for _, version := range []string{unicode.Version, norm.Version, cases.UnicodeVersion} {
+		require.Equal(t, "17.0.0", version, "add a migration like 00750_unicode_17.sql, and then update this test")
+	}
+	const tiredFace = "\U0001FAE9" // from Unicode 16
+	require.False(t, matches(Parse("so "+tiredFace+" tired", false), "so tired"))
+	require.True(t, matches(Parse("so "+tiredFace+" tired", false), "so "+tiredFace+" tired"))
 }
 
 func TestText(t *testing.T) {
