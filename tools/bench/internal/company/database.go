@@ -26,10 +26,11 @@ const (
 	// settleTimeout includes signing the state of every channel on a slow machine.
 	settleTimeout = 30 * time.Minute
 
-	// sqlSettled reports whether the server has finished the background work of earlier requests.
+	// sqlSettled reports whether the server has finished the background work of earlier requests and migrations.
 	sqlSettled = `
 SELECT NOT EXISTS (SELECT FROM commitlog.cursors c JOIN commitlog.heads h USING (community_id)
         WHERE c.consumer IN ('search', 'workflow') AND c.seq < h.seq)
+    AND NOT EXISTS (SELECT FROM search.rebuilds)
     AND NOT EXISTS (SELECT FROM workflow.river_job WHERE state IN ('available', 'running'))
     AND NOT EXISTS (SELECT FROM ingest.channels WHERE snapshot_due)
     AND NOT EXISTS (SELECT FROM ingest.channels WHERE members_due_at IS NOT NULL)

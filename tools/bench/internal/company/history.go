@@ -141,7 +141,7 @@ func measureAge(ctx context.Context, o historyOptions, pg *postgres, a *age, out
 	if err := h.migrate(ctx); err != nil {
 		return ageResults{}, err
 	}
-	steps := []func(context.Context){h.meet, h.clearScratch, h.weigh, h.readAll, h.readFlood}
+	steps := []func(context.Context){h.meet, h.settle, h.clearScratch, h.weigh, h.readAll, h.readFlood}
 	if a.Days < oldDays || o.hold == 0 {
 		err = h.serve(ctx, steps...)
 		return h.ageResults, err
