@@ -252,6 +252,7 @@ func TestTyping_WaitsOnlyInBroadSubscriptions(t *testing.T) {
 			c := gw.Login(gatewaytest.OpenHost, "bob")
 			c.Send(`["REQ","s",{"#h":[` + channels + `],"limit":0}]`)
 			c.ExpectEOSE("s")
+			synctest.Wait() // nothing is held while the write of EOSE is still in progress
 			return c
 		}
 		narrow := subscribe(`"a"`)

@@ -233,15 +233,6 @@ UPDATE ingest.backup_state SET unfinished = true, failure = 'the role was refuse
 			`WARNING backups: the schema is newer than this release`,
 			`ERROR backups: .*missing or corrupt objects \(2\)`,
 		}},
-		"old transaction": {func(r *relay) {
-			tx, err := pgtest.New(r.T).Begin(r.Context())
-			require.NoError(r, err)
-			r.Cleanup(func() { _ = tx.Rollback(r.Context()) })
-			_, err = tx.Exec(r.Context(), `SET TRANSACTION ISOLATION LEVEL REPEATABLE READ;
-SET LOCAL application_name = 'report'; SELECT 1`)
-			require.NoError(r, err)
-			r.exec(`DO $$ BEGIN FOR i IN 0..10000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$`)
-		}, []string{`WARNING transactions: process \d+ .*"report".*\n  Fix: .*pg_terminate_backend`}},
 		"test email without a server": {func(r *relay) { r.doctor.Email = "olga@example.com" }, []string{
 			`ERROR email: no workflow replica sent the test email\n  Fix: Set --workflow.smtp-url`,
 		}},
@@ -272,15 +263,37 @@ SET LOCAL application_name = 'report'; SELECT 1`)
 			r := newRelay(t)
 			tt.setup(r)
 			r.start()
-			require.EventuallyWithT(t, func(ct *assert.CollectT) {
-				out, err := run(t.Context(), &r.doctor)
-				require.ErrorIs(ct, err, errUnhealthy)
-				for _, want := range tt.want {
-					require.Regexp(ct, want, out)
-				}
-			}, 30*time.Second, time.Millisecond)
+			r.awaitDiagnosis(tt.want...)
 		})
 	}
+}
+
+func TestDoctor_NamesAnOldTransaction(t *testing.T) {
+	t.Parallel()
+	pgtest.Isolate(t) // on a shared server, another test's older write would take the blame
+	r := newRelay(t)
+	r.doctor.Strict = true
+	tx, err := pgtest.New(t).Begin(t.Context())
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = tx.Rollback(t.Context()) })
+	_, err = tx.Exec(t.Context(), `SET TRANSACTION ISOLATION LEVEL REPEATABLE READ;
+SET LOCAL application_name = 'report'; SELECT 1`)
+	require.NoError(t, err)
+	r.exec(`DO $$ BEGIN FOR i IN 0..10000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$`)
+	r.start()
+	r.awaitDiagnosis(`WARNING transactions: process \d+ .*"report".*\n  Fix: .*pg_terminate_backend`)
+}
+
+// awaitDiagnosis runs doctor until it fails with an output that matches all patterns.
+func (r *relay) awaitDiagnosis(patterns ...string) {
+	r.Helper()
+	require.EventuallyWithT(r, func(ct *assert.CollectT) {
+		out, err := run(r.Context(), &r.doctor)
+		require.ErrorIs(ct, err, errUnhealthy)
+		for _, want := range patterns {
+			require.Regexp(ct, want, out)
+		}
+	}, 30*time.Second, time.Millisecond)
 }
 
 func TestDoctor_WarningsFailOnlyIfStrict(t *testing.T) {
