@@ -47,7 +47,7 @@ FROM generate_series($4::int, $4 + $5::int - 1) AS n`,
 	post(bot, nostr.KindChat, 3000, 3000)
 	post(member, nostr.KindReaction, 6000, 3000)
 	db.Exec(t, addReplies, root[:], bot[:])
-	db.Exec(t, `VACUUM ingest.events`)
+	db.Vacuum(t)
 
 	entriesRead := func() (n int) {
 		for _, conn := range append(pool.AcquireAllIdle(t.Context()), admin.AcquireAllIdle(t.Context())...) {

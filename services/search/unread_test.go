@@ -40,7 +40,7 @@ FROM generate_series(1, $5::int) AS n`, author[:], int(kind), channel, count, ch
 	post(bot, nostr.KindReaction, "general", 400)
 	db.Exec(t, tagReactions, member[:])
 	db.Exec(t, `UPDATE ingest.events SET expires_at = 1 WHERE seq <= 10`)
-	db.Exec(t, `VACUUM ingest.events, ingest.event_tags`)
+	db.Vacuum(t)
 
 	rowsFetched := func() (n int) {
 		for _, conn := range append(pool.AcquireAllIdle(t.Context()), admin.AcquireAllIdle(t.Context())...) {

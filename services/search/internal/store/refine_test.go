@@ -107,12 +107,7 @@ func TestRefine_BoundsBuffers(t *testing.T) {
 	// Until a vacuum, a probe also reads the table.
 	first := cases["common tag in a small channel"]
 	check("before a vacuum", &first.filter, first.events)
-	require.Eventually(t, func() bool { // a vacuum skips rows whose commit has not been flushed
-		var visible bool
-		_, err := s.pool.Exec(t.Context(), `VACUUM ingest.events, ingest.event_tags`)
-		return err == nil && s.pool.QueryRow(t.Context(), `SELECT bool_and(relallvisible = relpages) FROM pg_class
-			WHERE oid IN ('ingest.events'::regclass, 'ingest.event_tags'::regclass)`).Scan(&visible) == nil && visible
-	}, time.Minute, 50*time.Millisecond)
+	fixture.New(t.Context(), s.pool).Vacuum(t)
 	for name, c := range cases {
 		check(name, &c.filter, c.events)
 	}
