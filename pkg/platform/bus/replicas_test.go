@@ -1,17 +1,19 @@
 package bus_test
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/bus/replicas"
-	"github.com/apiary-relay/apiary/pkg/platform/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 )
@@ -82,31 +84,34 @@ func TestSet_TreatsNoReportAsBetterThanHealthy(t *testing.T) {
 	require.True(t, ownsAny)
 }
 
+// reportList is a bus.Broadcaster that delivers its reports once, and loses none.
+type reportList []string
+
+func (reportList) Notify(context.Context, string, []byte) error { return nil }
+
+func (l reportList) Listen(
+	ctx context.Context, _ string, handle func(context.Context, bus.Msg), _ func(context.Context),
+) error {
+	for _, report := range l {
+		handle(ctx, bus.Msg{Data: []byte(report)})
+	}
+	<-ctx.Done()
+	return ctx.Err()
+}
+
 func TestSet_LimitsTheReplicasThatItRemembers(t *testing.T) {
 	t.Parallel()
-	nats := bustest.NewBus(t)
-	set := replicas.NewSet("gateway", nats, nil, slog.New(slog.DiscardHandler))
-	var running sync.WaitGroup
-	t.Cleanup(running.Wait)
-	running.Go(func() { _ = set.Run(t.Context(), func() {}) })
-	// Reports can be lost and expire, so each round repeats them. The last one shows that the others were handled.
-	round := 0
-	var others map[string]replicas.Load
-	require.Eventually(t, func() bool {
-		others = set.Others()
-		if len(others) >= 1024 && others["0"].Connections == round {
-			return true
+	synctest.Test(t, func(t *testing.T) {
+		var reports reportList
+		for id := range 1025 {
+			reports = append(reports, fmt.Sprintf(`{"id":"%d"}`, id))
 		}
-		round++
-		reports := 1026
-		if _, known := others["0"]; !known {
-			reports = 1 // if the others filled the set first, they would keep this replica out forever
-		}
-		for id := range reports {
-			_ = nats.Notify(t.Context(), subject.Replicas("gateway"),
-				fmt.Appendf(nil, `{"id":"%d","connections":%d}`, id%1025, round*(id/1025)))
-		}
-		return false
-	}, time.Minute, 100*time.Millisecond)
-	require.Len(t, others, 1024)
+		reports = append(reports, `{"id":"0","connections":7}`)
+		set := replicas.NewSet("gateway", reports, nil, slog.New(slog.DiscardHandler))
+		go func() { _ = set.Run(t.Context(), func() {}) }()
+		synctest.Wait()
+		others := set.Others()
+		require.Len(t, others, 1024)
+		require.Equal(t, 7, others["0"].Connections, "a known replica's report counts in a full set")
+	})
 }
