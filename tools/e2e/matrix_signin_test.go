@@ -96,7 +96,21 @@ func (s *scene) leaveOwnersGroup() {
 	require.Equal(s, "member", d.join("person", "staff"))
 }
 
-func (s *scene) expireLease() { s.leasePerson().expire() }
+// expireLease returns once the gateway has the huddle's new roster, which ingest announces only after the commit
+// that expire sees. A roster ejects all of the person's sockets together, so one more socket shows that.
+func (s *scene) expireLease() {
+	co := s.leasePerson()
+	witness := s.newHolder(person, s.target, client.Config{Key: nostrtest.Key(s.key("person"))}).joinHuddle()
+	require.NotNil(s, witness)
+	co.expire()
+	ctx := deadline(s.T)
+	for {
+		if _, err := witness.Next(ctx); err != nil {
+			require.NoError(s, ctx.Err())
+			return
+		}
+	}
+}
 
 func (s *scene) logOutOfOpenCommunity() {
 	s.c.SetAccess(s, s.host, api.AccessOpen)
