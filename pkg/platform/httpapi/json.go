@@ -8,10 +8,10 @@ import (
 	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -22,7 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 )
 
-// maxEchoedField is the maximum length in bytes of a quoted field name in an error message.
+// maxEchoedField is the maximum length in characters of a field's name in an error message.
 const maxEchoedField = 64
 
 // decodeInput fills in, a pointer to the route's input, and validates it.
@@ -72,59 +72,61 @@ func decodeParams(route *api.Route, r *http.Request, in any) error {
 	return nil
 }
 
-// decodeJSON unmarshals body, which must be exactly one JSON object, into v. It rejects unknown fields
-// so that a typo cannot silently select a default. Errors have reason fault.Invalid.
+// requestOptions keep the value formats of encoding/json, and match names in any letter case.
+var requestOptions = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false),
+	jsonv2.RejectUnknownMembers(true), jsontext.AllowDuplicateNames(false))
+
+// decodeJSON unmarshals body, which must be exactly one JSON object, into v. It rejects unknown and repeated
+// fields so that a typo cannot silently select a default. Errors have reason fault.Invalid.
 func decodeJSON(body []byte, v any) error {
-	if !utf8.Valid(body) { // encoding/json would replace the invalid bytes
+	if !utf8.Valid(body) {
 		return fault.New(fault.Invalid, "the body must be UTF-8 text")
 	}
 	if !bytes.HasPrefix(bytes.TrimLeft(body, " \t\r\n"), []byte{'{'}) {
 		return fault.New(fault.Invalid, "the body must be a JSON object")
 	}
-	d := json.NewDecoder(bytes.NewReader(body))
-	d.DisallowUnknownFields()
-	err := d.Decode(v)
+	err := jsonv2.Unmarshal(body, v, requestOptions)
 	if err == nil {
-		if _, err = d.Token(); errors.Is(err, io.EOF) {
-			return nil
-		}
-		return fault.New(fault.Invalid, "unexpected data after the JSON object")
+		return nil
 	}
-	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		message := e.Field + " has the wrong type or is out of range; send " + jsonType(e.Type)
-		return fault.Wrap(fault.Invalid, message, err)
+	if e, ok := errors.AsType[*jsonv2.SemanticError](err); ok {
+		return explainField(e)
 	}
-	// encoding/json has no error type for unknown fields.
-	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
-		if len(name) > maxEchoedField {
-			name = "with a long name"
-		}
-		return Reject(errcode.UnknownParameter, "unknown field "+name)
+	e, ok := errors.AsType[*jsontext.SyntacticError](err)
+	switch {
+	case !ok:
+		return fault.Wrap(fault.Invalid, "the body is not valid JSON", err)
+	case errors.Is(e, jsontext.ErrDuplicateName):
+		return fault.Wrap(fault.Invalid, fieldPath(e.JSONPointer)+" is repeated; send each field once", err)
 	}
-	return fault.Wrap(fault.Invalid, explainJSON(body, v), err)
+	return fault.Wrap(fault.Invalid, fmt.Sprintf("the body is not valid JSON: %.200s", e.Err), err)
 }
 
-// explainJSON says why body does not decode into v. encoding/json does not name the field whose own decoder has
-// failed, so explainJSON decodes each field alone.
-func explainJSON(body []byte, v any) string {
-	var members map[string]json.RawMessage
-	if err := json.Unmarshal(body, &members); err != nil {
-		return "the body is not valid JSON: " + err.Error()
+// explainField says why the value of a field was refused.
+func explainField(e *jsonv2.SemanticError) error {
+	field := fieldPath(e.JSONPointer)
+	var problem string
+	switch {
+	case errors.Is(e, jsonv2.ErrUnknownName):
+		return Reject(errcode.UnknownParameter, fmt.Sprintf("unknown field %q", field))
+	case errors.Is(e, nostr.ErrBadHex):
+		problem = " is invalid: expected 64 lowercase hex digits"
+	case e.Err == nil, errors.Is(e, strconv.ErrRange), errors.Is(e, strconv.ErrSyntax), notText(e):
+		problem = " has the wrong type or is out of range; send " + jsonType(e.GoType)
+	default:
+		problem = fmt.Sprintf(" is invalid: %.200s", e.Err)
 	}
-	for _, field := range reflect.VisibleFields(reflect.TypeOf(v).Elem()) {
-		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-		if members[name] == nil {
-			continue
-		}
-		err := json.Unmarshal(members[name], reflect.New(field.Type).Interface())
-		if errors.Is(err, nostr.ErrBadHex) {
-			return name + " is invalid: expected 64 lowercase hex digits"
-		}
-		if err != nil {
-			return fmt.Sprintf("%s is invalid: %.200s", name, err)
-		}
-	}
-	return "a field is invalid; send each field once, with its name in lowercase"
+	return fault.Wrap(fault.Invalid, field+problem, e)
+}
+
+// notText reports whether a type that is decoded from a string got another value.
+func notText(e *jsonv2.SemanticError) bool {
+	return e.JSONKind != '"' && e.GoType.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+}
+
+// fieldPath writes a field's position with dots, as in "ids.0".
+func fieldPath(p jsontext.Pointer) string {
+	return fmt.Sprintf("%.*s", maxEchoedField, strings.Join(slices.Collect(p.Tokens()), "."))
 }
 
 // jsonType describes the JSON values that decode into t.
