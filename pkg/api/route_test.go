@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 )
 
@@ -70,7 +70,7 @@ func example(t *testing.T, typ reflect.Type) []string {
 	case *time.Time:
 		return []string{"2026-01-31T09:00:00.5+02:00"}
 	case *uuid.UUID:
-		return []string{uuid.NewString()}
+		return []string{uuid.New().String()}
 	case encoding.TextUnmarshaler:
 		return []string{strings.Repeat("ab", 32)}
 	}

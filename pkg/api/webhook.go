@@ -1,7 +1,7 @@
 package api
 
 import (
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )

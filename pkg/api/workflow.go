@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/text/uuids"
 )
 
 // Operations on workflows. Events deploy, trigger and approve them; see workflows.md. A workflow in a
@@ -93,7 +93,7 @@ type WorkflowStatusQuery struct {
 
 // Validate checks the IDs.
 func (q WorkflowStatusQuery) Validate() error {
-	invalid := func(id string) bool { return len(id) != len(uuid.Nil.String()) || uuid.Validate(id) != nil }
+	invalid := func(id string) bool { return len(id) != len(uuid.Nil().String()) || !uuids.Valid(id) }
 	if len(q.IDs) > maxWorkflowStatuses || slices.ContainsFunc(q.IDs, invalid) {
 		return fmt.Errorf("id must be a workflow ID, and appear at most %d times", maxWorkflowStatuses)
 	}
@@ -170,7 +170,7 @@ func (q *RunQuery) Validate() error {
 	if q.Limit != nil && (*q.Limit < 1 || *q.Limit > MaxRunLimit) {
 		return fmt.Errorf("limit must be from 1 to %d", MaxRunLimit)
 	}
-	if q.Before.IsZero() != (q.BeforeID == uuid.Nil) {
+	if q.Before.IsZero() != (q.BeforeID == uuid.Nil()) {
 		return errors.New("before and before_id must be given together")
 	}
 	return nil

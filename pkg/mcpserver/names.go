@@ -6,14 +6,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/google/uuid"
-
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
+	"github.com/apiary-relay/apiary/pkg/text/uuids"
 )
 
 // hasCode reports whether err is a rejection with the given code.
@@ -31,7 +30,7 @@ func (w workspace) channel(ctx context.Context, text string) (api.Channel, error
 	if nostr.ValidChannelID(id) {
 		queries = append(queries, api.ChannelQuery{IDs: []string{id}})
 	}
-	if !onlyID && uuid.Validate(text) != nil {
+	if !onlyID && !uuids.Valid(text) {
 		queries = append(queries, api.ChannelQuery{Paging: api.Paging{Search: name, Limit: api.MaxDirectoryLimit}})
 	}
 	found := map[string]api.Channel{}
@@ -57,7 +56,7 @@ func (w workspace) channel(ctx context.Context, text string) (api.Channel, error
 func (w workspace) destination(ctx context.Context, text string) (api.Channel, error) {
 	c, err := w.channel(ctx, text)
 	id, onlyID := strings.CutPrefix(text, lookup.IDPrefix)
-	hidden := errors.Is(err, sdk.ErrNotFound) && (onlyID || uuid.Validate(text) == nil)
+	hidden := errors.Is(err, sdk.ErrNotFound) && (onlyID || uuids.Valid(text))
 	if (hidden || hasCode(err, errcode.ScopeRequired)) && nostr.ValidChannelID(id) {
 		return api.Channel{ID: id}, nil
 	}

@@ -5,8 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
@@ -38,7 +37,7 @@ func huddleCommand(k nostr.Kind, channel, id string) *nostr.Event {
 // StartHuddle starts a huddle in a channel and returns its ID. The relay closes the huddle unless a
 // user joins within a minute.
 func (c *Client) StartHuddle(ctx context.Context, channel string) (id string, err error) {
-	id = uuid.NewString()
+	id = uuid.New().String()
 	backing := CreateChannel(ChannelOptions{ID: id, Name: "huddle-" + id[:8], Private: true})
 	backing.Tags = append(backing.Tags, nostr.Tag{"ttl", "3600"})
 	if _, err := c.Publish(ctx, backing); err != nil {

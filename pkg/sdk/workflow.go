@@ -7,8 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -105,9 +104,9 @@ func (c *Client) ApplyWorkflow(
 		return AppliedWorkflow{}, err
 	}
 	existing = slices.DeleteFunc(existing, func(s Workflow) bool {
-		return s.ID != opts.ID && (opts.ID != uuid.Nil || s.Name != definition.Name)
+		return s.ID != opts.ID && (opts.ID != uuid.Nil() || s.Name != definition.Name)
 	})
-	if own := slices.IndexFunc(existing, c.owns); own >= 0 && opts.ID != uuid.Nil {
+	if own := slices.IndexFunc(existing, c.owns); own >= 0 && opts.ID != uuid.Nil() {
 		existing = existing[own : own+1]
 	}
 	if len(existing) > 1 {
@@ -172,7 +171,7 @@ func (c *Client) DeleteWorkflow(ctx context.Context, id uuid.UUID) error {
 // run's ID, which is zero if the relay's first response was lost.
 func (c *Client) TriggerWorkflow(ctx context.Context, id uuid.UUID, inputs string) (uuid.UUID, error) {
 	// Without a unique tag, two triggers in the same second would be one event.
-	tags := nostr.Tags{{"d", id.String()}, {"request", uuid.NewString()}}
+	tags := nostr.Tags{{"d", id.String()}, {"request", uuid.New().String()}}
 	receipt, err := c.Publish(ctx, &nostr.Event{Kind: nostr.KindTriggerWorkflow, Tags: tags, Content: inputs})
 	var response struct {
 		Run uuid.UUID `json:"run_id"`

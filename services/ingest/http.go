@@ -45,10 +45,10 @@ func (s *Service) buildHandler(deps Deps) (http.Handler, error) {
 	(&communities.Server{Store: s.communities, Announce: s.announce, WakePurge: s.deleted.Fire}).Handle(m)
 	(&offboarding.Server{DB: s.store, Accounts: s.accounts, Communities: s.communities}).Handle(m)
 	(&declaration.Server{DB: s.store, Communities: s.communities, SignIn: s.oidc}).Handle(m)
-	httpapi.Handle(m, api.GetStatus, func(ctx context.Context, _ httpapi.Caller, in api.StatusQuery) (api.Status, error) {
+	m.Handle(api.GetStatus, func(ctx context.Context, _ httpapi.Caller, in api.StatusQuery) (api.Status, error) {
 		return status(ctx, deps.Status, &statusv1.GetStatusRequest{Diagnose: in.Diagnose})
 	})
-	httpapi.Handle(m, api.SendTestEmail, func(ctx context.Context, _ httpapi.Caller, e api.TestEmail) (api.Status, error) {
+	m.Handle(api.SendTestEmail, func(ctx context.Context, _ httpapi.Caller, e api.TestEmail) (api.Status, error) {
 		return status(ctx, deps.Status, &statusv1.GetStatusRequest{Diagnose: true, Email: e.Address})
 	})
 	return m.Build()

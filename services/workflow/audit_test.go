@@ -6,8 +6,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 	"google.golang.org/protobuf/proto"
@@ -41,7 +41,7 @@ SELECT $1, $1, community_id, id, $2, sha256('v1'), 'webhook', sha256('') FROM ch
 // The rows run in order and build on each other.
 func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 	db, log := pgtest.New(t), slog.New(slog.NewTextHandler(t.Output(), nil))
-	id, owner := uuid.NewString(), httpapi.Caller{PubKey: nostrtest.PubKey("owner")}
+	id, owner := uuid.New().String(), httpapi.Caller{PubKey: nostrtest.PubKey("owner")}
 	require.NoError(t, db.QueryRow(t.Context(), sqlCreateWorkflow, id, owner.PubKey[:]).Scan(&owner.Community))
 	notifier, err := notify.New(notify.Config{}, notify.Deps{DB: db, Log: log, Meter: noop.Meter{}})
 	require.NoError(t, err)

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
@@ -43,7 +43,7 @@ func newWebhookFixture(t *testing.T) *webhookFixture {
 	t.Helper()
 	f := &webhookFixture{db: pgtest.New(t), events: budget.New(nil)}
 	f.owner.PubKey = nostrtest.PubKey("owner")
-	err := f.db.QueryRow(t.Context(), sqlCreateWorkflow, uuid.NewString(), f.owner.PubKey[:]).Scan(&f.owner.Community)
+	err := f.db.QueryRow(t.Context(), sqlCreateWorkflow, uuid.New().String(), f.owner.PubKey[:]).Scan(&f.owner.Community)
 	require.NoError(t, err)
 	f.Service, err = incoming.New(f.db, nil, f.events, noop.Meter{})
 	require.NoError(t, err)

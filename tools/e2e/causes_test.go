@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -60,7 +60,7 @@ func runHosted(t *testing.T, tests map[string]func(*testing.T, hosting)) {
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := hosting{t, c, c.CreateCommunity(t, uuid.NewString()+".example", "alice")}
+			h := hosting{t, c, c.CreateCommunity(t, uuid.New().String()+".example", "alice")}
 			c.PutMember(t, h.host, "bob")
 			c.PutMember(t, h.host, "carol")
 			test(t, h)
@@ -134,7 +134,7 @@ func (h hosting) execSQL(statement string) int64 {
 // onMessage returns a workflow with one step, for the messages that contain a word.
 func onMessage(channel, word, step string) *nostr.Event {
 	return &nostr.Event{
-		Kind: nostr.KindWorkflow, Tags: nostr.Tags{{"h", channel}, {"d", uuid.NewString()}},
+		Kind: nostr.KindWorkflow, Tags: nostr.Tags{{"h", channel}, {"d", uuid.New().String()}},
 		Content: fmt.Sprintf("name: Flow\ntrigger: {on: message_posted, filter: 'str_contains(trigger_text, %q)'}\n"+
 			"steps: [{id: only, %s}]", word, step),
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
 
@@ -101,7 +101,8 @@ func poll[T any](tb testing.TB, try func() (T, error)) (T, error) {
 func retry[T any](tb testing.TB, try func() (T, error)) (T, error) {
 	tb.Helper()
 	interval := backoff.NewConstantBackOff(20 * time.Millisecond)
-	return backoff.Retry(tb.Context(), try, backoff.WithBackOff(interval), backoff.WithMaxElapsedTime(waitTimeout))
+	result, err := backoff.Retry(tb.Context(), try, backoff.WithBackOff(interval), backoff.WithMaxElapsedTime(waitTimeout))
+	return result, backoff.LastError(err)
 }
 
 // waitContext returns a context that expires after waitTimeout.

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -85,7 +85,7 @@ func TestClock_400DaysAheadDestroysNothing(t *testing.T) {
 	co := newCompany(t, c)
 	ada := co.signIn("ada")
 	owner := co.dial("owner")
-	channel := nostrtest.Channel(uuid.NewString())
+	channel := nostrtest.Channel(uuid.New().String())
 	chat := nostrtest.Kind(nostr.KindChat)
 	tomorrow := strconv.FormatInt(time.Now().Add(24*time.Hour).Unix(), 10)
 	owner.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), channel,
@@ -98,7 +98,7 @@ func TestClock_400DaysAheadDestroysNothing(t *testing.T) {
 	owner.MustPublish(chat, channel, attaching(file))
 	owner.MustPublish(chat, channel, nostrtest.Tag("expiration", tomorrow))
 	owner.MustPublish(remindIn(24*3600, "tomorrow")...)
-	owner.MustPublish(nostrtest.Kind(nostr.KindWorkflow), channel, nostrtest.Tag("d", uuid.NewString()), nostrtest.Content(
+	owner.MustPublish(nostrtest.Kind(nostr.KindWorkflow), channel, nostrtest.Tag("d", uuid.New().String()), nostrtest.Content(
 		"name: tick\ntrigger: {on: schedule, interval: 1m}\nsteps: [{id: a, action: send_message, text: tick}]"))
 	_, err = api.CreateToken.Call(t.Context(), co.as(co.owner),
 		api.TokenRequest{Name: "script", Grant: api.Grant{Scopes: []string{api.ScopeMessagesRead}}})

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -109,7 +109,7 @@ func TestDeclaration(t *testing.T) {
 		"narrows sign-in despite a conflict": narrowsSignInDespiteConflict,
 		"passes no ownership to a loose key": passesNoOwnershipToLooseKey,
 	} {
-		t.Run(name, func(t *testing.T) { run(declareCompany(t, c, uuid.NewString()+".example")) })
+		t.Run(name, func(t *testing.T) { run(declareCompany(t, c, uuid.New().String()+".example")) })
 	}
 }
 
@@ -123,7 +123,7 @@ func changesNothingTwice(d *declaredCompany) {
 	}
 	require.NoError(d, racers.Wait())
 	require.Equal(d, "owner", d.join("ada", "it"))
-	once := nostrtest.Key(uuid.NewString())
+	once := nostrtest.Key(uuid.New().String())
 	d.provider.SetAccount("bob", oidctest.Claims{"groups": []string{"staff"}})
 	pending := d.begin(once, false, "bob")
 

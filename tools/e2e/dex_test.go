@@ -13,9 +13,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
 	dexapi "github.com/dexidp/dex/api/v2"
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/bcrypt"
@@ -130,7 +130,7 @@ func (d *dex) approve(tb testing.TB, page, name string) *url.URL {
 func TestDex_EndsAccessOfRevokedAndDeletedAccounts(t *testing.T) {
 	t.Parallel()
 	c := e2e.New(t, e2e.Configure(allowLoopbackProviders))
-	host := c.CreateCommunity(t, uuid.NewString()+".example", user(t, "owner"))
+	host := c.CreateCommunity(t, uuid.New().String()+".example", user(t, "owner"))
 	d := startDex(t, "http://"+host+api.SignInCallback.Path())
 	co := &company{T: t, c: c, host: host, owner: nostrtest.Key(user(t, "owner")), browser: d.approve}
 	require.NoError(t, errOf(api.SetProvider.Call(t.Context(), co.as(co.owner), api.Provider{
@@ -165,7 +165,7 @@ func TestDex_EndsAccessOfRevokedAndDeletedAccounts(t *testing.T) {
 func TestDex_SignsInTheDeclaredOwner(t *testing.T) {
 	t.Parallel()
 	c := e2e.New(t, e2e.Configure(allowLoopbackProviders))
-	co := declareCompany(t, c, uuid.NewString()+".example")
+	co := declareCompany(t, c, uuid.New().String()+".example")
 	d := startDex(t, "http://"+co.host+api.SignInCallback.Path())
 	co.browser = d.approve
 	co.spec.SignIn = &api.Provider{

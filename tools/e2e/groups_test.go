@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -53,7 +53,7 @@ func TestGroups(t *testing.T) {
 
 func newGroupFixture(t *testing.T, c *e2e.Cluster) *groupFixture {
 	t.Helper()
-	f := &groupFixture{T: t, c: c, host: c.CreateCommunity(t, uuid.NewString()+".example", user(t, "owner"))}
+	f := &groupFixture{T: t, c: c, host: c.CreateCommunity(t, uuid.New().String()+".example", user(t, "owner"))}
 	c.SetRole(t, f.host, user(t, "admin"), "admin")
 	for _, name := range []string{"lead", "ann", "ben"} {
 		c.PutMember(t, f.host, user(t, name))
@@ -120,7 +120,7 @@ func (f *groupFixture) link(handle string) {
 func (f *groupFixture) workflows() *workflowFixture {
 	return &workflowFixture{
 		channelFixture: &channelFixture{T: f.T, c: f.c, id: studio, owner: f.socket},
-		workflow:       uuid.NewString(), live: f.socket.Subscribe(inChannel(studio)),
+		workflow:       uuid.New().String(), live: f.socket.Subscribe(inChannel(studio)),
 	}
 }
 

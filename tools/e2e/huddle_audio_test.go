@@ -7,9 +7,9 @@ import (
 	"errors"
 	"strconv"
 	"testing"
+	"uuid"
 
 	"github.com/coder/websocket"
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/jobtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/prereq"
+	"github.com/apiary-relay/apiary/pkg/text/uuids"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
 	"github.com/apiary-relay/apiary/tools/internal/huddleclient"
@@ -41,7 +42,7 @@ type huddleFixture struct {
 // newHuddle also adds the named users to the parent channel.
 func newHuddle(t *testing.T, c *e2e.Cluster, members ...string) *huddleFixture {
 	t.Helper()
-	f := &huddleFixture{T: t, c: c, alice: e2e.Dial(t, c.Gateway(0), user(t, "alice")), parent: uuid.NewString()}
+	f := &huddleFixture{T: t, c: c, alice: e2e.Dial(t, c.Gateway(0), user(t, "alice")), parent: uuid.New().String()}
 	f.command(nostr.KindCreateChannel, f.parent, nostrtest.Tag("name", "parent"), nostrtest.Tag("private"))
 	for _, name := range members {
 		f.command(nostr.KindPutUser, f.parent, pTag(user(t, name)))
@@ -155,7 +156,7 @@ func testHuddleAudio(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, uint64(1), nextLifecycle(t, events, nostr.KindHuddleJoined, "alice").Revision)
 	joined := nextLifecycle(t, events, nostr.KindHuddleJoined, "bob")
 	nextLifecycle(t, events, nostr.KindHuddleJoined, "carol")
-	require.NoError(t, uuid.Validate(joined.Admission))
+	require.True(t, uuids.Valid(joined.Admission))
 	require.Equal(t, huddleContent{f.id, 4, joined.Admission}, nextLifecycle(t, events, nostr.KindHuddleLeft, "bob"))
 
 	f.command(nostr.KindRemoveUser, f.parent, pTag(user(t, "carol")))

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -16,7 +16,7 @@ import (
 
 // createBacking creates a backing channel and returns its ID.
 func createBacking(starter *e2e.Client) string {
-	id := uuid.NewString()
+	id := uuid.New().String()
 	starter.MustPublish(nostrtest.Kind(nostr.KindCreateChannel), nostrtest.Channel(id), nostrtest.Tag("name", "huddle"),
 		nostrtest.Tag("visibility", "private"), nostrtest.Tag("channel_type", "stream"), nostrtest.Tag("ttl", "3600"))
 	return id

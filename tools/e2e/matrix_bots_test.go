@@ -4,8 +4,8 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"net/http"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -106,7 +106,7 @@ var botRows = []row{
 		name: "move a workflow to a bot", covers: []string{"PUT /workflows/{id}/bot"},
 		needs: roam | writeData | manageChannel,
 		prepare: func(h *holder) func() bool {
-			id := uuid.NewString()
+			id := uuid.New().String()
 			h.command(h.owner, nostr.KindWorkflow, h.inChannel(), nostrtest.Tag("d", id), nostrtest.Content(idleWorkflow))
 			body := `{"bot":"` + h.sceneOwner().newBot() + `"}`
 			return func() bool { return h.can(http.MethodPut, "/workflows/"+id+"/bot", body) }
@@ -128,7 +128,7 @@ func triesBots(x *oldTheft) {
 	webhook := "/api/webhooks/" + x.sceneOwner().createWebhook().ID.String()
 	x.refused(x.request(http.MethodPut, webhook+"/bot", api.WebhookMove{Bot: bot.PubKey}))
 	x.refused(x.request(http.MethodPost, webhook+"/secret", nil))
-	id := uuid.NewString()
+	id := uuid.New().String()
 	x.command(x.owner, nostr.KindWorkflow, x.inChannel(), nostrtest.Tag("d", id), nostrtest.Content(idleWorkflow))
 	x.refused(x.request(http.MethodPut, "/workflows/"+id+"/bot", api.WorkflowMove{Bot: bot.PubKey}))
 	x.command(x.owner, nostr.KindPutUser, x.inChannel(), nostrtest.Tag("p", x.old.PubKey().String(), "member"))

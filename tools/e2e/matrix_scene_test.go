@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -89,7 +89,7 @@ func newCommit(t *testing.T) packedCommit {
 
 func newScene(t *testing.T, c *e2e.Cluster, commit packedCommit, arrange func(*scene)) *scene {
 	t.Helper()
-	host := uuid.NewString() + ".example"
+	host := uuid.New().String() + ".example"
 	s := &scene{T: t, c: c, host: host, home: host, target: host, joins: true, visibility: "private", commit: commit}
 	if arrange != nil {
 		arrange(s)
@@ -169,7 +169,7 @@ func (s *scene) fill() {
 	s.gitIssue = s.command(s.owner, nostr.KindGitIssue, s.aboutRepository(), nostrtest.Content(issueWord))
 	require.True(s, owner.push("main"), s.lastResponse)
 
-	s.workflow = uuid.NewString()
+	s.workflow = uuid.New().String()
 	s.command(s.owner, nostr.KindWorkflow, s.inChannel(), nostrtest.Tag("d", s.workflow),
 		nostrtest.Content(gatedWorkflow("role:member", "approved")))
 	s.run = s.startRun()

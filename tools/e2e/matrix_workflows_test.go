@@ -4,8 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -35,7 +34,7 @@ func switchRow(action string) row {
 	return row{
 		name: action + " a workflow", covers: []string{"POST /workflows/{id}/" + action}, needs: writeData | manageChannel,
 		prepare: func(h *holder) func() bool {
-			id := uuid.NewString()
+			id := uuid.New().String()
 			h.command(h.owner, nostr.KindWorkflow, h.inChannel(), nostrtest.Tag("d", id), nostrtest.Content(idleWorkflow))
 			return func() bool { return h.can(http.MethodPost, "/workflows/"+id+"/"+action, "") }
 		},
@@ -45,7 +44,7 @@ func switchRow(action string) row {
 // secretRow changes a secret that the holder set on an own workflow.
 func secretRow(name, method string, needs rights) row {
 	prepare := func(h *holder) func() bool {
-		id := uuid.NewString()
+		id := uuid.New().String()
 		h.dial().saveWorkflow(id)
 		path := "/workflows/" + id + "/secrets/KEY"
 		body := `{"origin":"https://ci.example","value":"secret"}`
@@ -67,8 +66,8 @@ var workflowRows = []row{
 		name: "list commands", covers: []string{"GET /api/commands"}, widens: "channel", needs: readData,
 		scope: api.ScopeWorkflowsRead,
 		prepare: func(h *holder) func() bool {
-			name := "c" + uuid.NewString()[:8]
-			h.command(h.owner, nostr.KindWorkflow, h.inChannel(), nostrtest.Tag("d", uuid.NewString()),
+			name := "c" + uuid.New().String()[:8]
+			h.command(h.owner, nostr.KindWorkflow, h.inChannel(), nostrtest.Tag("d", uuid.New().String()),
 				nostrtest.Content(strings.Replace(idleWorkflow, "manual", "command, command: "+name, 1)))
 			return func() bool { return h.sees(name, http.MethodGet, "/api/commands?channel="+sceneChannel, "") }
 		},
@@ -76,13 +75,13 @@ var workflowRows = []row{
 	routeRow("POST /workflows/validate", "", gatedWorkflow("any", "approved"), enter, ""),
 	{
 		name: "save a workflow", covers: []string{"EVENT"}, needs: post | writeChannel,
-		prepare: onSocket(func(s *socket) bool { return s.saveWorkflow(uuid.NewString()) }),
+		prepare: onSocket(func(s *socket) bool { return s.saveWorkflow(uuid.New().String()) }),
 	},
 	{
 		name: "run an own workflow", covers: []string{"EVENT"}, needs: post | writeChannel | ownWorkflows,
 		prepare: func(h *holder) func() bool {
 			s := h.dial()
-			id := uuid.NewString()
+			id := uuid.New().String()
 			s.saveWorkflow(id)
 			return func() bool { return s.publish(nostr.KindTriggerWorkflow, nostrtest.Tag("d", id)) }
 		},

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -109,7 +109,7 @@ const hall = "hall"
 
 func newNotifyFixture(t *testing.T, c *e2e.Cluster) *notifyFixture {
 	t.Helper()
-	f := &notifyFixture{T: t, c: c, host: uuid.NewString() + ".example", device: newDevice(t)}
+	f := &notifyFixture{T: t, c: c, host: uuid.New().String() + ".example", device: newDevice(t)}
 	c.CreateCommunity(t, f.host, user(t, "owner"))
 	f.owner = f.client("owner")
 	f.publish(f.owner, &nostr.Event{Kind: nostr.KindMetadata, Content: `{"name":"Olga"}`})

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -43,7 +43,7 @@ func newOffboardingCluster(t *testing.T) *e2e.Cluster {
 
 func newLeaver(t *testing.T, c *e2e.Cluster) *leaver {
 	t.Helper()
-	l := &leaver{hosting: hosting{t, c, c.CreateCommunity(t, uuid.NewString()+".example", "alice")}}
+	l := &leaver{hosting: hosting{t, c, c.CreateCommunity(t, uuid.New().String()+".example", "alice")}}
 	c.PutMember(t, l.host, "bob")
 	l.alice = l.person("alice")
 	l.co = connectProvider(t, c, l.host, nostrtest.Key("alice"))

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -26,7 +26,7 @@ import (
 
 var sampleWildcards = strings.NewReplacer(
 	"/api/invites/{id}", "/api/invites/0123456789abcdef", "/api/tokens/{id}", "/api/tokens/0123456789abcdef",
-	"{id}", uuid.NewString(), "{run}", uuid.NewString(), "{blob}", strings.Repeat("a", 64), "{prefix}", "01234567",
+	"{id}", uuid.New().String(), "{run}", uuid.New().String(), "{blob}", strings.Repeat("a", 64), "{prefix}", "01234567",
 	"{handle}", "design", "{channel}", "general", "{name}", "KEY", "{method}", "listbannedpubkeys", "{path}", "Users",
 	"{pubkey}", strings.Repeat("a", 64), "{owner}", strings.Repeat("a", 64), "{repo}", "tools", "{code}", "BCDFGHJK",
 	"{agent}", strings.Repeat("a", 64), "{turn}", "0123456789abcdef", "{type}", "workflow",

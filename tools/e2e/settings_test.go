@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -55,7 +55,7 @@ func TestSettings(t *testing.T) {
 		"changes are audited":                        testSettingsAudit,
 	} {
 		t.Run(name, func(t *testing.T) {
-			host := c.CreateCommunity(t, uuid.NewString()+".example", user(t, "owner"))
+			host := c.CreateCommunity(t, uuid.New().String()+".example", user(t, "owner"))
 			c.SetRole(t, host, user(t, "admin"), "admin")
 			test(&settingsFixture{T: t, c: c, host: host})
 		})

@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -44,7 +44,7 @@ var moveAccount = api.SignInStart{Link: true, Move: true}
 
 func asksBeforeFirstSignIn(co *company) {
 	ask := func(subject string) error {
-		return errOf(co.signInWith(nostrtest.Key(uuid.NewString()), api.SignInStart{Ask: true}, subject))
+		return errOf(co.signInWith(nostrtest.Key(uuid.New().String()), api.SignInStart{Ask: true}, subject))
 	}
 	require.NoError(co, ask("early"), "the emergency key cannot be linked, so there is nothing to ask")
 	ada := co.unlinkedMember("ada")

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -41,7 +41,7 @@ type company struct {
 
 func newCompany(t *testing.T, c *e2e.Cluster) *company {
 	t.Helper()
-	host := c.CreateCommunity(t, uuid.NewString()+".example", user(t, "owner"))
+	host := c.CreateCommunity(t, uuid.New().String()+".example", user(t, "owner"))
 	return connectProvider(t, c, host, nostrtest.Key(user(t, "owner")))
 }
 
@@ -95,7 +95,7 @@ func (co *company) finish(key *nostr.SecretKey, request api.SignInFinish) (resul
 
 // trySession signs in as the web app does.
 func (co *company) trySession(subject string) (api.SignInFinished, error) {
-	once := nostrtest.Key(uuid.NewString())
+	once := nostrtest.Key(uuid.New().String())
 	return co.finish(once, co.begin(once, false, subject))
 }
 
@@ -110,7 +110,7 @@ func (co *company) trySignIn(subject string) (*nostr.SecretKey, error) {
 }
 
 func (co *company) export(session *sdk.Client) (*nostr.SecretKey, error) {
-	once := nostrtest.Key(uuid.NewString())
+	once := nostrtest.Key(uuid.New().String())
 	sealed, err := api.ExportKey.Call(co.Context(), session, api.KeyRequest{Recipient: once.PubKey()})
 	if err != nil {
 		return nil, err

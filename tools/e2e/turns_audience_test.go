@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -20,7 +20,7 @@ import (
 
 // repeatable lets a test repeat a command within one second.
 func repeatable(ev *nostr.Event) *nostr.Event {
-	ev.Tags = append(ev.Tags, nostr.Tag{"client", uuid.NewString()})
+	ev.Tags = append(ev.Tags, nostr.Tag{"client", uuid.New().String()})
 	return ev
 }
 

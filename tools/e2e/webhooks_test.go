@@ -11,8 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -208,7 +208,7 @@ func testWebhookErrors(f *webhookFixture) {
 	require.Regexp(f, "^400 .*malformed", f.request(f.path(), `{"text":`))
 	require.Regexp(f, "^400 .*nothing to post", f.request(f.path(), `{"txet":"hi"}`))
 	require.Regexp(f, "^413 .*too_large", f.request(f.path(), strings.Repeat(" ", 1<<20+1)))
-	missing := f.request("/webhooks/"+uuid.NewString()+"/"+f.webhook.Secret, `{"text":"hi"}`)
+	missing := f.request("/webhooks/"+uuid.New().String()+"/"+f.webhook.Secret, `{"text":"hi"}`)
 	require.Regexp(f, "^404 ", missing)
 	for _, path := range []string{f.barePath(), f.path() + "0", "/webhooks/x/y"} {
 		require.Equal(f, missing, f.request(path, `{"text":"hi"}`))
@@ -254,7 +254,7 @@ func testWebhookLifecycle(f *webhookFixture) {
 	f.create("member")
 	expect := func(response string, paused bool) {
 		f.Helper()
-		require.Regexp(f, response, f.request(f.path(), `{"text":"`+uuid.NewString()+`"}`))
+		require.Regexp(f, response, f.request(f.path(), `{"text":"`+uuid.New().String()+`"}`))
 		list, err := api.ListWebhooks.Call(f.Context(), admin, api.WebhookQuery{Channel: f.id})
 		require.NoError(f, err)
 		require.Len(f, list.Webhooks, 1)
@@ -344,7 +344,7 @@ trigger: {on: message_posted, filter: "trigger_webhook == 'Alerts'"}
 steps: [{id: a, action: call_webhook, url: "http://`+address+f.path()+`", body: '{"text":"{{trigger.text}}!"}'}]`))
 	f.mustPublish(f.member, nostr.KindChat)
 	prompt := strings.Repeat("ab", 32)
-	f.post(`{"text":"hi"}`, "Apiary-Chain", uuid.NewString()+" "+uuid.NewString()+" 1 "+prompt)
+	f.post(`{"text":"hi"}`, "Apiary-Chain", uuid.New().String()+" "+uuid.New().String()+" 1 "+prompt)
 	echo := f.await(nostr.KindChat)
 	require.Equal(f, "hi!", echo.Content)
 	require.Contains(f, echo.Tags, nostr.Tag{"agent-reply", prompt}, "agents must not answer it")

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -83,7 +83,7 @@ func testWorkflowModeration(f *workflowFixture) {
 
 // otherCommunity creates a second community with the same owner and returns its host.
 func (f *workflowFixture) otherCommunity() string {
-	return f.c.CreateCommunity(f, uuid.NewString()+".example", user(f.T, "owner"))
+	return f.c.CreateCommunity(f, uuid.New().String()+".example", user(f.T, "owner"))
 }
 
 func testWorkflowConfinement(f *workflowFixture) {
@@ -102,7 +102,7 @@ func testWorkflowConfinement(f *workflowFixture) {
 			fmt.Sprint(e2e.Post(f, url, host, key, path+"/"+run+"/cancel", "")),
 		}
 	}
-	missing := probe("localhost", "owner", uuid.NewString(), secret)
+	missing := probe("localhost", "owner", uuid.New().String(), secret)
 	for _, response := range missing {
 		require.Regexp(f, `^(404|invalid:).*not found`, response)
 	}
@@ -126,7 +126,7 @@ func testApprovalConfinement(f *workflowFixture) {
 
 // triggerWorkflow starts a gatedWorkflow as the author, in a channel that has the workflow's ID.
 func (mx *accessMatrix) triggerWorkflow() scopedEvent {
-	author, id := mx.clients["author"], uuid.NewString()
+	author, id := mx.clients["author"], uuid.New().String()
 	channel := nostrtest.Channel(id)
 	trigger := workflowCommand(author, nostr.KindTriggerWorkflow, id)
 	for _, ev := range []*nostr.Event{

@@ -1,7 +1,8 @@
 package e2e_test
 
 import (
-	"github.com/google/uuid"
+	"uuid"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -47,7 +48,7 @@ steps: [{id: gate, action: request_approval, from: any, prevent_self_approval: t
 	f.accepted(f.send(f.owner, nostr.KindGrantApproval, request.DTag()))
 
 	// Having an own workflow post the message does not hide who asked.
-	f.workflow = uuid.NewString()
+	f.workflow = uuid.New().String()
 	f.accepted(f.save(f.member, "name: Proxy\ntrigger: {on: manual}\nsteps: [{id: a, action: send_message, text: go}]"))
 	f.accepted(f.send(f.member, nostr.KindTriggerWorkflow, f.workflow))
 	ref := f.await(nostr.KindApprovalRequested).DTag()

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 	"github.com/stretchr/testify/require"
 
@@ -84,7 +84,7 @@ func testReactionAndDiffTriggers(f *workflowFixture) {
 
 func testWorkflowLoops(f *workflowFixture) {
 	for _, pair := range [][2]string{{"ping", "pong"}, {"pong", "ping"}} {
-		f.workflow = uuid.NewString()
+		f.workflow = uuid.New().String()
 		f.accepted(f.save(f.owner, `
 name: Loop
 trigger: {on: message_posted, filter: "trigger_text == '`+pair[0]+`'"}

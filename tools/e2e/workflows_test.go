@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -73,7 +73,7 @@ type workflowFixture struct {
 
 func newWorkflowFixture(t *testing.T, c *e2e.Cluster) *workflowFixture {
 	t.Helper()
-	f := &workflowFixture{channelFixture: newChannel(t, c, nostrtest.Tag("private")), workflow: uuid.NewString()}
+	f := &workflowFixture{channelFixture: newChannel(t, c, nostrtest.Tag("private")), workflow: uuid.New().String()}
 	f.member = f.dial("member")
 	f.mustPublish(f.owner, nostr.KindPutUser, pTag(user(t, "member")))
 	f.live = f.owner.Subscribe(inChannel(f.id))
@@ -88,7 +88,7 @@ func (f *workflowFixture) save(client *e2e.Client, source string, opts ...nostrt
 
 // workflowCommand signs a unique trigger or decision.
 func workflowCommand(client *e2e.Client, kind nostr.Kind, d string) *nostr.Event {
-	return client.Sign(nostrtest.Kind(kind), nostrtest.Tag("d", d), nostrtest.Content(`{"n":"`+uuid.NewString()+`"}`))
+	return client.Sign(nostrtest.Kind(kind), nostrtest.Tag("d", d), nostrtest.Content(`{"n":"`+uuid.New().String()+`"}`))
 }
 
 func (*workflowFixture) send(client *e2e.Client, kind nostr.Kind, d string) e2e.Verdict {

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"

@@ -82,7 +82,7 @@ func NewMux(cfg Config) *Mux {
 type Handler[In, Out any] func(ctx context.Context, caller Caller, in In) (Out, error)
 
 // Handle registers the handler of an operation.
-func Handle[In, Out any](m *Mux, op api.Operation[In, Out], handle Handler[In, Out]) {
+func (m *Mux) Handle[In, Out any](op api.Operation[In, Out], handle Handler[In, Out]) {
 	m.register(op.Route, func(w http.ResponseWriter, r *http.Request) error {
 		var out Out
 		err := m.cfg.Gate(w, r, op.Route, func(ctx context.Context, body []byte) (err error) {

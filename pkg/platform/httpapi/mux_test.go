@@ -12,8 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -149,7 +149,7 @@ func TestReceive_OperatorKeyCannotSpeakForOthers(t *testing.T) {
 func failWith(t *testing.T, log *slog.Logger, err error) error {
 	t.Helper()
 	m := httpapi.NewMux(httpapi.Config{Service: api.Ingest, Log: log})
-	httpapi.Handle(m, api.RevokeInvite, func(context.Context, httpapi.Caller, api.InviteRef) (api.Empty, error) {
+	m.Handle(api.RevokeInvite, func(context.Context, httpapi.Caller, api.InviteRef) (api.Empty, error) {
 		return api.Empty{}, err
 	})
 	c := clientOf(partial(m, api.RevokeInvite.Route), member)
@@ -191,10 +191,10 @@ func TestClient_ReturnsFaults(t *testing.T) {
 
 func TestHandle_RejectsBadInput(t *testing.T) {
 	m := httpapi.NewMux(httpapi.Config{Service: api.Workflow, Log: discard})
-	httpapi.Handle(m, api.ListRuns, nil)
-	httpapi.Handle(m, api.SetSecret, nil)
+	m.Handle(api.ListRuns, nil)
+	m.Handle(api.SetSecret, nil)
 	c := clientOf(partial(m, api.ListRuns.Route, api.SetSecret.Route), member)
-	workflow := "/workflows/" + uuid.NewString()
+	workflow := "/workflows/" + uuid.New().String()
 	for _, tt := range []struct {
 		route      *api.Route
 		path, body string

@@ -12,7 +12,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 	"golang.org/x/mod/sumdb/tlog"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -45,7 +45,7 @@ func (c Client) Send(ctx context.Context, request api.Request, result any) error
 		}
 		return none, backoff.Permanent(err)
 	}, backoff.WithMaxElapsedTime(requestTimeout/2))
-	return err
+	return backoff.LastError(err)
 }
 
 // Checkpoint fetches the latest checkpoint and verifies its signature. If saved is not nil, it also

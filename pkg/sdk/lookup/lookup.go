@@ -14,11 +14,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/uuid"
-
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/text/uuids"
 )
 
 const (
@@ -82,7 +81,7 @@ func Channel(ctx context.Context, c *sdk.Client, text string) (string, error) {
 		return id, nil
 	}
 	// A generated ID must not lead elsewhere once its channel is hidden or deleted.
-	if uuid.Validate(text) == nil {
+	if uuids.Valid(text) {
 		if _, err := c.Channel(ctx, text); !errors.Is(err, sdk.ErrDenied) { // a token that cannot read may still post
 			return text, err
 		}

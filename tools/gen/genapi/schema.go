@@ -5,8 +5,8 @@ import (
 	"maps"
 	"reflect"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/invopop/jsonschema"
 
 	"github.com/apiary-relay/apiary/pkg/api"

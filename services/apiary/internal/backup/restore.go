@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -191,7 +191,7 @@ func (s *restore) prepare(ctx context.Context) error {
 	for _, c := range s.archive.Communities {
 		original := c.UUID
 		if s.archive.beside {
-			c.UUID = uuid.NewString()
+			c.UUID = uuid.New().String()
 		}
 		if c.ID, err = s.newID(ctx, c); err != nil {
 			return err

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 
 	"github.com/apiary-relay/apiary/pkg/platform/kube"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
@@ -118,7 +118,7 @@ func createSecret(ctx context.Context, env command.Env, client *kube.Client, nam
 		return "", backoff.Permanent(err)
 	}, backoff.WithBackOff(backoff.NewConstantBackOff(apiInterval)), backoff.WithMaxElapsedTime(apiTimeout))
 	if err != nil {
-		return fmt.Errorf("create the Secret %s: %w", name, err)
+		return fmt.Errorf("create the Secret %s: %w", name, backoff.LastError(err))
 	}
 	return env.Print(command.Fields{"secret": name, "status": status}, "%s the Secret %s", status, name)
 }

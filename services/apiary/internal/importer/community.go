@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -101,7 +101,7 @@ func Call[Req, Resp any](
 
 // retry calls do until it succeeds or fails permanently, for up to retryTimeout.
 func retry[T any](ctx context.Context, do func(context.Context) (T, error)) (T, error) {
-	return backoff.Retry(ctx, func() (T, error) {
+	result, err := backoff.Retry(ctx, func() (T, error) {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
 		result, err := do(ctx)
@@ -111,6 +111,7 @@ func retry[T any](ctx context.Context, do func(context.Context) (T, error)) (T, 
 		}
 		return result, backoff.Permanent(err)
 	}, backoff.WithMaxElapsedTime(retryTimeout))
+	return result, backoff.LastError(err)
 }
 
 // scan calls visit for each event created from since to until, oldest first. A nil bound is open.

@@ -48,9 +48,9 @@ func New(
 	m := httpapi.NewMux(httpapi.Config{
 		Service: api.Audit, Log: log, Meter: meter, MaxRequests: maxQueries, Classify: postgres.Classify,
 	})
-	httpapi.Handle(m, api.ListAuditEntries, s.entries)
-	httpapi.Handle(m, api.GetAuditCheckpoint, s.checkpoint)
-	httpapi.Handle(m, api.GetAuditProof, s.proof)
+	m.Handle(api.ListAuditEntries, s.entries)
+	m.Handle(api.GetAuditCheckpoint, s.checkpoint)
+	m.Handle(api.GetAuditProof, s.proof)
 	return m.Build()
 }
 

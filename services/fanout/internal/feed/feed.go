@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/model/access/aclchange"
@@ -227,7 +227,7 @@ func (f *feed) retry(ctx context.Context, call func(context.Context) error) erro
 		}
 		return struct{}{}, err
 	}, backoff.WithBackOff(delays), backoff.WithMaxElapsedTime(f.set.cfg.RetryTimeout))
-	return err
+	return backoff.LastError(err)
 }
 
 func (f *feed) reportMalformed(ctx context.Context, err error) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -156,7 +156,7 @@ func importRepositories(t *testing.T, f importFixture) {
 
 func importWorkflows(t *testing.T, f importFixture) {
 	t.Helper()
-	id := uuid.NewString()
+	id := uuid.New().String()
 	record := func(author string) *importerv1.Record {
 		ev := f.event(author, nostr.KindWorkflow, nostrtest.Channel("hall"), nostrtest.Tag("d", id),
 			nostrtest.Content("{name: x, trigger: {on: manual}, steps: [{id: a, action: delay, duration: 1}]}"))

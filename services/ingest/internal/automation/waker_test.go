@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
@@ -49,7 +49,7 @@ func TestWaker_WakesOnlyForChannelsWithAnEventTrigger(t *testing.T) {
 		return n
 	}
 	save := func(channel, trigger string) {
-		f.MustSend("alice", nostr.KindWorkflow, channel, nostrtest.Tag("d", uuid.NewString()),
+		f.MustSend("alice", nostr.KindWorkflow, channel, nostrtest.Tag("d", uuid.New().String()),
 			nostrtest.Content("name: x\ntrigger: {on: "+trigger+"}\nsteps: [{id: a, action: delay, duration: 1}]"))
 	}
 	for _, channel := range []string{"ops", "random"} {

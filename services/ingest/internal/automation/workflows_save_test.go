@@ -2,8 +2,8 @@ package automation_test
 
 import (
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
@@ -24,7 +24,7 @@ type workflowsFixture struct {
 
 func newWorkflowsFixture(t *testing.T) *workflowsFixture {
 	t.Helper()
-	f := &workflowsFixture{Fixture: storetest.New(t).WithKey(), id: uuid.NewString()}
+	f := &workflowsFixture{Fixture: storetest.New(t).WithKey(), id: uuid.New().String()}
 	f.MustAccept(
 		f.command("alice", nostr.KindCreateChannel, "ops", nostrtest.Tag("private")),
 		f.command("alice", nostr.KindPutUser, "ops", storetest.P("bob")),
@@ -73,7 +73,7 @@ func TestSave_RejectsStepThatCanNeverSucceed(t *testing.T) {
 		"action: add_reaction, emoji: x":                        "requires a message_posted",
 	} {
 		_, v := storetest.Check(nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindWorkflow), nostrtest.Channel("ops"),
-			nostrtest.Tag("d", uuid.NewString()),
+			nostrtest.Tag("d", uuid.New().String()),
 			nostrtest.Content("{name: x, trigger: {on: manual}, steps: [{id: a, "+step+"}]}")))
 		require.Equal(t, want == "", v.Accepted(), "%s: %s", step, v.Message)
 		require.Contains(t, v.Message, want)
@@ -122,7 +122,7 @@ FROM workflow.runs, generate_series(2, 10000) WHERE community_id = $1`)
 	require.Contains(t, trigger(), "too many unfinished runs")
 
 	saveAnother := func() string {
-		f.id = uuid.NewString()
+		f.id = uuid.New().String()
 		return f.Submit(f.save("bob", "ops")).Message
 	}
 	for range 49 {

@@ -3,8 +3,8 @@ package automation_test
 import (
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -14,7 +14,7 @@ import (
 
 func TestTrigger_AuthorizesWithoutParsingDefinition(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	id, channel := nostrtest.Tag("d", uuid.NewString()), nostrtest.Channel("ops")
+	id, channel := nostrtest.Tag("d", uuid.New().String()), nostrtest.Channel("ops")
 	f.MustAccept(f.Command(f.Community, "alice", nostr.KindCreateChannel, channel, nostrtest.Tag("name", "Ops")))
 	exec := func(query string, args ...any) {
 		_, err := f.Admin.Exec(t.Context(), query, args...)

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -231,7 +231,7 @@ func TestCheck_BoundsSizes(t *testing.T) {
 	type options = []nostrtest.Option
 	hall := nostrtest.Channel("hall")
 	padded := func(n int) nostrtest.Option {
-		return nostrtest.Content(fmt.Sprintf("%-*s", n, `{"ephemeral_channel_id":"`+uuid.NewString()+`"}`))
+		return nostrtest.Content(fmt.Sprintf("%-*s", n, `{"ephemeral_channel_id":"`+uuid.New().String()+`"}`))
 	}
 	for want, tc := range map[string]struct {
 		kind  nostr.Kind

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
@@ -34,7 +34,7 @@ func TestHuddle_RefusesHiddenAndMissingAlike(t *testing.T) {
 		"not in the parent": {"visitor", id, "hall"},
 		"no parent":         {"owner", id, ""},
 		"wrong parent":      {"owner", id, unstarted},
-		"missing channel":   {"owner", uuid.NewString(), "hall"},
+		"missing channel":   {"owner", uuid.New().String(), "hall"},
 		"not started":       {"owner", unstarted, "hall"},
 		"ordinary channel":  {"owner", "hall", "hall"},
 	} {
@@ -42,7 +42,7 @@ func TestHuddle_RefusesHiddenAndMissingAlike(t *testing.T) {
 		req.Parent = tt.parent
 		f.requireNotMember(req, name)
 	}
-	f.join("owner", id, uuid.NewString())
+	f.join("owner", id, uuid.New().String())
 }
 
 func TestHuddle_IsForgottenAfterGracePeriod(t *testing.T) {
@@ -60,7 +60,7 @@ func TestHuddle_EndsWhenBackingChannelIsArchived(t *testing.T) {
 	t.Parallel()
 	f := newPrivateHuddles(t, "bob")
 	id := f.start("owner")
-	admission := uuid.NewString()
+	admission := uuid.New().String()
 	room := f.join("bob", id, admission).GetRoom()
 	f.MustSend("owner", nostr.KindEditMetadata, id, nostrtest.Tag("archived", "true"))
 	roster := f.renew(room, admission)
@@ -83,7 +83,7 @@ func TestHuddle_PinsProtocolWhileOccupied(t *testing.T) {
 	t.Parallel()
 	f := newHuddles(t)
 	id := f.start("bob")
-	admission := uuid.NewString()
+	admission := uuid.New().String()
 	room := f.join("bob", id, admission).GetRoom()
 	older := f.request("carol", id)
 	older.Protocol = 2
@@ -103,10 +103,10 @@ func TestHuddle_FullRoomAdmitsOnceLeasesExpire(t *testing.T) {
 	f := newHuddles(t)
 	id := f.start("bob")
 	for i := range huddle.MaxPeers {
-		f.join(strconv.Itoa(i), id, uuid.NewString())
+		f.join(strconv.Itoa(i), id, uuid.New().String())
 	}
 	require.Equal(t, ingestv1.HuddleRefusal_HUDDLE_REFUSAL_FULL, f.try(f.request("bob", id)).GetRefusal())
 	f.elapse()
-	require.Len(t, f.join("bob", id, uuid.NewString()).GetPeers(), 1)
+	require.Len(t, f.join("bob", id, uuid.New().String()).GetPeers(), 1)
 	require.Equal(t, huddle.MaxPeers, f.stored(nostr.KindHuddleLeft))
 }

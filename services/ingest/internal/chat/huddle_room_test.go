@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -53,7 +53,7 @@ func (f *huddles) isMember(name, h string) bool {
 }
 
 func (f *huddles) backing(author, visibility, ttl string) string {
-	id := uuid.NewString()
+	id := uuid.New().String()
 	require.Zero(f.T, f.Send(author, nostr.KindCreateChannel, id, nostrtest.Tag(visibility), nostrtest.Tag("ttl", ttl)))
 	return id
 }
@@ -71,7 +71,7 @@ func (f *huddles) start(author string) string {
 func (f *huddles) request(name, id string) *ingestv1.JoinHuddleRequest {
 	return &ingestv1.JoinHuddleRequest{
 		Community: int64(f.Community), Channel: id, Parent: "hall", Pubkey: storetest.Key(name),
-		Admission: uuid.NewString(), Protocol: 3,
+		Admission: uuid.New().String(), Protocol: 3,
 	}
 }
 
@@ -123,7 +123,7 @@ func TestHuddle_ValidatesLifecycle(t *testing.T) {
 	f := newHuddles(t)
 	const started, ended = nostr.KindHuddleStarted, nostr.KindHuddleEnded
 	own := f.backing("bob", "private", "3600")
-	missing := f.announce("eve", started, "hall", uuid.NewString())
+	missing := f.announce("eve", started, "hall", uuid.New().String())
 	require.Contains(t, missing, "that you created")
 	require.Equal(t, missing, f.announce("eve", started, "hall", own))
 	require.Contains(t, f.announce("bob", started, "hall", f.backing("bob", "public", "3600")), "must be another private")
@@ -175,7 +175,7 @@ func TestHuddle_RefusesAChannelInUse(t *testing.T) {
 
 // Clients that match a field's name exactly would end another huddle than those that ignore case.
 func TestHuddle_RejectsAmbiguousContent(t *testing.T) {
-	content := fmt.Sprintf(`{"ephemeral_channel_id":%q,"EPHEMERAL_CHANNEL_ID":%q}`, uuid.NewString(), uuid.NewString())
+	content := fmt.Sprintf(`{"ephemeral_channel_id":%q,"EPHEMERAL_CHANNEL_ID":%q}`, uuid.New().String(), uuid.New().String())
 	_, v := storetest.Check(nostrtest.Event(t, "eve",
 		nostrtest.Kind(nostr.KindHuddleEnded), nostrtest.Channel("hall"), nostrtest.Content(content)))
 	require.Contains(t, v.Message, "huddle content must be")
@@ -184,11 +184,11 @@ func TestHuddle_RejectsAmbiguousContent(t *testing.T) {
 func TestHuddle_ExpiresPeersAndEnds(t *testing.T) {
 	f := newHuddles(t)
 	id := f.start("bob")
-	bob := uuid.NewString()
+	bob := uuid.New().String()
 	room := f.join("bob", id, bob).GetRoom()
 	require.Equal(t, uint64(1), f.join("bob", id, bob).GetRevision(), "a retry changes nothing")
 	f.exec(`UPDATE ingest.huddles SET indexes_used = 255`)
-	carol := f.join("carol", id, uuid.NewString()).GetPeers()[1]
+	carol := f.join("carol", id, uuid.New().String()).GetPeers()[1]
 	require.Equal(t, []uint32{1, 1}, []uint32{carol.GetIndex(), carol.GetEpoch()}, "bob still has index 0")
 
 	archived, err := f.Channels.ArchiveIdle(t.Context(), clock.Assume(time.Now().Add(2*time.Hour)), 10)
@@ -218,10 +218,10 @@ func TestHuddle_ExpiresPeersAndEnds(t *testing.T) {
 func TestHuddle_LimitsSocketsPerKey(t *testing.T) {
 	f := newHuddles(t)
 	id := f.start("bob")
-	first := uuid.NewString()
+	first := uuid.New().String()
 	roster := f.join("bob", id, first)
 	for range huddle.MaxPeersPerKey {
-		roster = f.join("bob", id, uuid.NewString())
+		roster = f.join("bob", id, uuid.New().String())
 	}
 	require.Len(t, roster.GetPeers(), huddle.MaxPeersPerKey)
 	require.Equal(t, []string{first}, roster.GetRemoved())
@@ -232,7 +232,7 @@ func TestHuddle_ChatFollowsParentAfterKeyReplacement(t *testing.T) {
 	f.Set(`{"allow_lone_transfer":true}`)
 	id := f.start("bob")
 	for _, name := range []string{"bob", "carol"} {
-		admission := uuid.NewString()
+		admission := uuid.New().String()
 		room := f.join(name, id, admission).GetRoom()
 		successor := "new " + name
 		v := f.Submit(f.Command(f.Community, "owner", nostr.KindIdentityArchiveRequest,
@@ -249,7 +249,7 @@ func TestHuddle_ChatFollowsParentAfterKeyReplacement(t *testing.T) {
 func TestHuddle_ChatFollowsParentAfterInheritance(t *testing.T) {
 	f := newPrivateHuddles(t, "bob", "carol")
 	id := f.start("bob")
-	f.join("carol", id, uuid.NewString())
+	f.join("carol", id, uuid.New().String())
 	f.MustAccept(f.Command(f.Community, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
 	require.True(t, f.isMember("carol", id))
 	require.Zero(t, f.Send("owner", nostr.KindRemoveUser, "hall", storetest.P("carol")))
@@ -260,9 +260,9 @@ func TestHuddle_GuestCannotBringOutsiders(t *testing.T) {
 	f := newPrivateHuddles(t, "bob", "guest")
 	f.put("owner", "hall", "guest", "guest")
 	id := f.start("bob")
-	f.join("guest", id, uuid.NewString())
+	f.join("guest", id, uuid.New().String())
 	f.put("bob", id, "scribe", "bot")
-	f.join("scribe", id, uuid.NewString())
+	f.join("scribe", id, uuid.New().String())
 
 	f.put("guest", id, "eve", "bot")
 	require.Equal(t, ingestv1.HuddleRefusal_HUDDLE_REFUSAL_NOT_MEMBER, f.try(f.request("eve", id)).GetRefusal())
@@ -276,7 +276,7 @@ func TestHuddle_EjectsWhenSignInExpires(t *testing.T) {
 	id := f.start("owner")
 	require.NoError(t, f.Attest(f.Community, "agent", "bob", time.Now().Add(time.Hour)))
 	f.put("owner", id, "agent", "bot")
-	admissions := []string{uuid.NewString(), uuid.NewString()}
+	admissions := []string{uuid.New().String(), uuid.New().String()}
 	f.join("bob", id, admissions[0])
 	room := f.join("agent", id, admissions[1]).GetRoom()
 	f.exec(`INSERT INTO ingest.leases SELECT community_id, pubkey, 'infinity' FROM ingest.community_members
@@ -291,8 +291,8 @@ func TestHuddle_EjectsWhenSignInExpires(t *testing.T) {
 func TestHuddle_ChatFollowsParentAfterTheEnd(t *testing.T) {
 	f := newPrivateHuddles(t, "bob", "carol", "dave")
 	id := f.start("bob")
-	f.join("carol", id, uuid.NewString())
-	f.join("dave", id, uuid.NewString())
+	f.join("carol", id, uuid.New().String())
+	f.join("dave", id, uuid.New().String())
 	f.MustAccept(f.Chat("bob", id, "notes"))
 	f.sweep()
 	f.sweep()

@@ -42,7 +42,7 @@ func newCommandFixture(t *testing.T, h command.Handler[string]) *storetest.Fixtu
 	f.CreateChannel("one")
 	f.CreateChannel("two")
 	*f.Commands = command.Registry{}
-	command.Register(f.Commands, h)
+	f.Commands.Register(h)
 	return f
 }
 
@@ -78,11 +78,11 @@ func TestRegister_PanicsOnInvalidHandler(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r, h := &command.Registry{}, echoHandler()
-			command.Register(r, h)
+			r.Register(h)
 			h.Kind = nostr.KindPutUser
 			tt.change(&h)
 			defer func() { require.Contains(t, fmt.Sprint(recover()), tt.want) }()
-			command.Register(r, h)
+			r.Register(h)
 		})
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"

@@ -22,7 +22,7 @@ var errTooCostly = httpapi.Reject(errcode.Unprocessable,
 	"this takes too much time or memory to show; clone the repository instead")
 
 func (s *Server) handleBrowsing(m *httpapi.Mux) {
-	httpapi.Handle(m, api.GetRepository,
+	m.Handle(api.GetRepository,
 		func(ctx context.Context, c httpapi.Caller, in api.RepositoryRef) (out api.Repository, err error) {
 			err = s.withRepository(ctx, "browse", c, in, func(repo *catalog.Repository) error {
 				out = browse.Describe(repo)
@@ -30,9 +30,9 @@ func (s *Server) handleBrowsing(m *httpapi.Mux) {
 			})
 			return out, err
 		})
-	httpapi.Handle(m, api.GetRepositoryContents, reading(s, (*browse.Reader).Contents))
-	httpapi.Handle(m, api.ListCommits, reading(s, (*browse.Reader).Commits))
-	httpapi.Handle(m, api.GetDiff, s.diff)
+	m.Handle(api.GetRepositoryContents, reading(s, (*browse.Reader).Contents))
+	m.Handle(api.ListCommits, reading(s, (*browse.Reader).Commits))
+	m.Handle(api.GetDiff, s.diff)
 }
 
 func (s *Server) diff(ctx context.Context, caller httpapi.Caller, in api.DiffQuery) (out api.Diff, err error) {

@@ -116,9 +116,9 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	m.HandleRaw(httpapi.Raw(s.serve("fetch", s.fetch)), api.FetchGit)
 	m.HandleRaw(httpapi.Raw(s.serve("push", s.push)), api.PushGit)
 	s.handleBrowsing(m)
-	httpapi.Handle(m, api.MergeBranch, s.merge)
-	httpapi.Handle(m, api.ListDroppedCommits, s.listDropped)
-	httpapi.Handle(m, api.RecoverCommit, s.recoverCommit)
+	m.Handle(api.MergeBranch, s.merge)
+	m.Handle(api.ListDroppedCommits, s.listDropped)
+	m.Handle(api.RecoverCommit, s.recoverCommit)
 }
 
 // handler serves an authorized request. Its error is sent only if the response has not started.

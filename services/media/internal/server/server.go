@@ -100,10 +100,10 @@ func (s *server) routes() *httpapi.Mux {
 	m.HandleRaw(s.upload(mediaRoute), api.UploadMedia)
 	m.HandleRaw(s.upload(buzzRoute), api.UploadBuzzMedia)
 	m.HandleRaw(s.upload(mirrorRoute), api.MirrorBlob)
-	httpapi.Handle(m, api.GetMediaUsage, s.usage)
-	httpapi.Handle(m, api.BlockBlob, s.setBlocked(true))
-	httpapi.Handle(m, api.UnblockBlob, s.setBlocked(false))
-	httpapi.Handle(m, api.ExportFiles, s.export)
+	m.Handle(api.GetMediaUsage, s.usage)
+	m.Handle(api.BlockBlob, s.setBlocked(true))
+	m.Handle(api.UnblockBlob, s.setBlocked(false))
+	m.Handle(api.ExportFiles, s.export)
 	return m
 }
 

@@ -20,8 +20,8 @@ import (
 	"log/slog"
 	"net/http"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -102,7 +102,7 @@ type Engine struct {
 // New returns an Engine without connecting to its dependencies.
 func New(cfg Config, deps Deps) (*Engine, error) {
 	e := &Engine{
-		id: uuid.NewString(), cfg: cfg, db: deps.DB, relay: deps.Relay, budget: deps.Budget, notify: deps.Notify,
+		id: uuid.New().String(), cfg: cfg, db: deps.DB, relay: deps.Relay, budget: deps.Budget, notify: deps.Notify,
 		log: telemetry.Sampled(deps.Log, logInterval), yields: deps.Yields,
 	}
 	e.triggerTime = limit.NewShares(deps.Meter, "workflow.trigger-time",

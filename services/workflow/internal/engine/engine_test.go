@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -234,7 +234,7 @@ func TestHandleEvents_LimitsRunsPerChain(t *testing.T) {
 	f.deliver(community, "alice", time.Now())
 	for range maxChainRuns + 1 {
 		parent := column[string](f, `SELECT id::text FROM workflow.runs ORDER BY created_at DESC`)[0]
-		f.deliver(community, "relay", time.Now(), nostrtest.Tag(kind.WorkflowTag, uuid.NewString(), parent, "post", "1"))
+		f.deliver(community, "relay", time.Now(), nostrtest.Tag(kind.WorkflowTag, uuid.New().String(), parent, "post", "1"))
 	}
 	require.Len(t, f.runIDs(), maxChainRuns)
 	require.Equal(t, []string{"chain_full"}, column[string](f, `SELECT reason FROM workflow.skips`))

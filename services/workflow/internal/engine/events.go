@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/text/uuids"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/notify"
 )
@@ -348,7 +349,7 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 func (s *starter) joinChain(
 	ctx context.Context, community tenant.ID, ev *nostr.Event, t *workflow.Trigger,
 ) (int, error) {
-	t.Chain = new(uuid.NewSHA1(uuid.Nil, fmt.Appendf(nil, "%d:%s", community, ev.ID)))
+	t.Chain = new(uuids.NewV5(uuid.Nil(), fmt.Appendf(nil, "%d:%s", community, ev.ID)))
 	var row chainRow
 	if callers := t.Origin.Filter(origin.Workflow); len(callers) > 0 {
 		t.Depth = len(callers)

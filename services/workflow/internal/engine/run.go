@@ -2,13 +2,13 @@ package engine
 
 import (
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/model/workflow"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/text/uuids"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 )
@@ -101,7 +101,7 @@ func (r *run) result() *api.StepResult { return &r.Trace[r.Step] }
 func (r *run) stepStarted() bool       { return r.Step < len(r.Trace) }
 
 // stepKey identifies the current step of this run, across all attempts.
-func (r *run) stepKey() uuid.UUID { return uuid.NewSHA1(r.id, []byte(r.step().ID)) }
+func (r *run) stepKey() uuid.UUID { return uuids.NewV5(r.id, []byte(r.step().ID)) }
 
 // capAtDeadline returns t, or the current step's deadline if that is earlier.
 func (r *run) capAtDeadline(t time.Time) time.Time {

@@ -8,8 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/text/uuids"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 	"github.com/apiary-relay/apiary/services/workflow/internal/chain"
@@ -125,7 +126,7 @@ type liveWorkflow struct {
 
 func (w *liveWorkflow) quotaOwner() limit.QuotaOwner { return budget.QuotaOwner(w.Community, w.Person) }
 
-func (w *liveWorkflow) runID(dedupKey string) uuid.UUID { return uuid.NewSHA1(w.Key, []byte(dedupKey)) }
+func (w *liveWorkflow) runID(dedupKey string) uuid.UUID { return uuids.NewV5(w.Key, []byte(dedupKey)) }
 
 func (e *Engine) findWorkflows(ctx context.Context, query *stmt.Rows[*liveWorkflow]) ([]*liveWorkflow, error) {
 	list, err := query.All(ctx, e.db)
@@ -349,42 +350,42 @@ func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
 	payloadHash := sha256.Sum256(hook.Body)
 	found, err := e.findWorkflows(ctx, sqlByWebhook(hook.Community, hook.Workflow, secretHash[:]))
 	if err != nil {
-		return uuid.Nil, err
+		return uuid.Nil(), err
 	}
 	if len(found) == 0 {
-		return uuid.Nil, ErrNotFound
+		return uuid.Nil(), ErrNotFound
 	}
 	w := found[0]
 	d, err := e.definition(ctx, w.Key, w.Version)
 	if err != nil {
-		return uuid.Nil, err
+		return uuid.Nil(), err
 	}
 	inputs, err := d.ReadPayload(hook.ContentType, hook.Body)
 	if err != nil {
-		return uuid.Nil, fault.New(fault.Invalid, err.Error())
+		return uuid.Nil(), fault.New(fault.Invalid, err.Error())
 	}
 	s := e.newStarter()
-	id := w.runID("hook:" + cmp.Or(hook.IdempotencyKey, uuid.NewString()))
+	id := w.runID("hook:" + cmp.Or(hook.IdempotencyKey, uuid.New().String()))
 	t := &workflow.Trigger{Type: workflow.OnWebhook, Channel: w.Channel, Timestamp: time.Now().Unix(), Inputs: inputs}
 	skipped, err := s.joinCallerChain(ctx, w, t, hook.Chain)
 	if err == nil && skipped == nil {
 		skipped, err = s.start(ctx, w, t, id, payloadHash[:])
 	}
 	if err != nil {
-		return uuid.Nil, err
+		return uuid.Nil(), err
 	}
 	if err := s.flush(ctx); err != nil {
-		return uuid.Nil, err
+		return uuid.Nil(), err
 	}
 	switch skipped {
 	case nil:
 		return id, nil
 	case errBacklogFull:
-		return uuid.Nil, fault.New(fault.RateLimited, skipped.Message)
+		return uuid.Nil(), fault.New(fault.RateLimited, skipped.Message)
 	case errLoop, errChainFull:
-		return uuid.Nil, fault.New(fault.Restricted, skipped.Message)
+		return uuid.Nil(), fault.New(fault.Restricted, skipped.Message)
 	}
-	return uuid.Nil, ErrNotFound
+	return uuid.Nil(), ErrNotFound
 }
 
 var sqlChainLength = stmt.Query1[uuid.UUID, int](`

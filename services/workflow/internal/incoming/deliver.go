@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/model/origin"
@@ -134,7 +134,7 @@ func (s *Service) deliver(ctx context.Context, d delivery) (posted bool, err err
 		return posted, err
 	}
 	// A concurrent request with the same body has used the reservation for its own message.
-	d.key = hashOf("unique", uuid.NewString())
+	d.key = hashOf("unique", uuid.New().String())
 	return s.attempt(ctx, d)
 }
 

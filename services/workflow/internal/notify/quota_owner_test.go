@@ -2,8 +2,8 @@ package notify
 
 import (
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -43,7 +43,7 @@ func TestRouter_ChargesAnApprovalRequestToTheWorkflowsOwner(t *testing.T) {
 INSERT INTO workflow.runs (id, community_id, definition, version, trigger, person)
 VALUES ($1, 1, $1, sha256(''), '{}', $2)`, run, owner[:])
 	require.NoError(t, err)
-	for id, want := range map[string]nostr.PubKey{run.String(): owner, uuid.NewString(): relay, "": relay} {
+	for id, want := range map[string]nostr.PubKey{run.String(): owner, uuid.New().String(): relay, "": relay} {
 		request := &nostr.Event{Kind: nostr.KindApprovalRequested, Tags: nostr.Tags{{"run", id}}}
 		quotaOwner, err := r.quotaOwnerOf(t.Context(), &message{QuotaOwner: relay[:]}, request)
 		require.NoError(t, err)

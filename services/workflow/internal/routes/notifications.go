@@ -12,16 +12,16 @@ import (
 )
 
 func (s *server) handleNotifications(m *httpapi.Mux) {
-	httpapi.Handle(m, api.GetNotifications, ofAccount(s, func(context.Context, httpapi.Caller, api.Empty) error {
+	m.Handle(api.GetNotifications, ofAccount(s, func(context.Context, httpapi.Caller, api.Empty) error {
 		return nil
 	}))
-	httpapi.Handle(m, api.SetPreferences, ofAccount(s, s.notify.SetPreferences))
-	httpapi.Handle(m, api.AddDevice, ofAccount(s, s.notify.AddDevice))
-	httpapi.Handle(m, api.RemoveDevice, ofAccount(s, s.removeDevice))
-	httpapi.Handle(m, api.SetEmail, ofAccount(s, s.notify.SetAddress))
-	httpapi.Handle(m, api.VerifyEmail, ofAccount(s, s.notify.VerifyAddress))
-	httpapi.Handle(m, api.RemoveEmail, ofAccount(s, s.removeAddress))
-	httpapi.Handle(m, api.ReportActivity, s.reportActivity)
+	m.Handle(api.SetPreferences, ofAccount(s, s.notify.SetPreferences))
+	m.Handle(api.AddDevice, ofAccount(s, s.notify.AddDevice))
+	m.Handle(api.RemoveDevice, ofAccount(s, s.removeDevice))
+	m.Handle(api.SetEmail, ofAccount(s, s.notify.SetAddress))
+	m.Handle(api.VerifyEmail, ofAccount(s, s.notify.VerifyAddress))
+	m.Handle(api.RemoveEmail, ofAccount(s, s.removeAddress))
+	m.Handle(api.ReportActivity, s.reportActivity)
 	m.HandleRaw(httpapi.Raw(confirmUnsubscribe), api.ConfirmUnsubscribe)
 	m.HandleRaw(httpapi.Raw(s.unsubscribe), api.Unsubscribe)
 }

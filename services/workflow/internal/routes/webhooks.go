@@ -6,8 +6,7 @@ import (
 	"io"
 	"net/http"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/workflow"
@@ -18,10 +17,10 @@ import (
 )
 
 func (s *server) handleWebhooks(m *httpapi.Mux) {
-	httpapi.Handle(m, api.CreateWebhook, s.webhooks.Create)
-	httpapi.Handle(m, api.ListWebhooks, s.listWebhooks)
-	httpapi.Handle(m, api.RevokeWebhook, s.revokeWebhook)
-	httpapi.Handle(m, api.RotateWebhook, s.webhooks.Rotate)
+	m.Handle(api.CreateWebhook, s.webhooks.Create)
+	m.Handle(api.ListWebhooks, s.listWebhooks)
+	m.Handle(api.RevokeWebhook, s.revokeWebhook)
+	m.Handle(api.RotateWebhook, s.webhooks.Rotate)
 	m.HandleRaw(s.withBody(s.postMessage), api.PostWebhook, api.PostWebhookWithSecret)
 	m.HandleRaw(s.withBody(s.trigger), api.TriggerWorkflow)
 }

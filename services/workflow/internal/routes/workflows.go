@@ -4,8 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/workflow"
@@ -14,18 +13,18 @@ import (
 )
 
 func (s *server) handleWorkflows(m *httpapi.Mux) {
-	httpapi.Handle(m, api.ValidateWorkflow, validate)
-	httpapi.Handle(m, api.ListCommands, s.engine.ListCommands)
-	httpapi.Handle(m, api.ListWorkflowStatuses, s.engine.ListStatuses)
-	httpapi.Handle(m, api.GetWorkflow, s.getWorkflow)
-	httpapi.Handle(m, api.DisableWorkflow, s.suspend(true))
-	httpapi.Handle(m, api.EnableWorkflow, s.suspend(false))
-	httpapi.Handle(m, api.SetSecret, s.setSecret)
-	httpapi.Handle(m, api.DeleteSecret, s.deleteSecret)
-	httpapi.Handle(m, api.ListRuns, s.listRuns)
-	httpapi.Handle(m, api.GetRun, ofRun(s, (*engine.History).Run))
-	httpapi.Handle(m, api.ListApprovals, ofRun(s, (*engine.History).Approvals))
-	httpapi.Handle(m, api.CancelRun, ofRun(s, (*engine.History).Cancel))
+	m.Handle(api.ValidateWorkflow, validate)
+	m.Handle(api.ListCommands, s.engine.ListCommands)
+	m.Handle(api.ListWorkflowStatuses, s.engine.ListStatuses)
+	m.Handle(api.GetWorkflow, s.getWorkflow)
+	m.Handle(api.DisableWorkflow, s.suspend(true))
+	m.Handle(api.EnableWorkflow, s.suspend(false))
+	m.Handle(api.SetSecret, s.setSecret)
+	m.Handle(api.DeleteSecret, s.deleteSecret)
+	m.Handle(api.ListRuns, s.listRuns)
+	m.Handle(api.GetRun, ofRun(s, (*engine.History).Run))
+	m.Handle(api.ListApprovals, ofRun(s, (*engine.History).Approvals))
+	m.Handle(api.CancelRun, ofRun(s, (*engine.History).Cancel))
 }
 
 func validate(_ context.Context, _ httpapi.Caller, source api.Verbatim[string]) (api.Validation, error) {

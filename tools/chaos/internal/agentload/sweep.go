@@ -14,8 +14,7 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 )
@@ -40,7 +39,7 @@ func (a *attacker) arguments(p *place) map[string]any {
 		"channel": p.id, "channels": []string{p.id}, "id": message, "message_id": message, "reply_to": message,
 		"prefix": message[:8], "owner": alice, "pubkey": alice, "pubkeys": []string{alice}, "repo": p.name,
 		"users": []string{a.carol.PubKey().String()}, "agent": a.mole.PubKey.String(), "name": p.name,
-		"turn": cmp.Or(a.otherTurn, uuid.NewString()), "blob": hash, "file": hash, "query": searchWord,
+		"turn": cmp.Or(a.otherTurn, uuid.New().String()), "blob": hash, "file": hash, "query": searchWord,
 		"text": payload, "content": payload, "tool": payload, "emoji": "+", "base_revision": "none",
 		"scopes": []string{api.ScopeMessagesRead},
 	}
@@ -69,7 +68,7 @@ func (a *attacker) callRoutes(ctx context.Context, targets ...*place) {
 func routePath(route *api.Route, values map[string]any) string {
 	path := wildcard.ReplaceAllStringFunc(route.Path(), func(name string) string {
 		value, _ := values[strings.Trim(name, "{}")].(string)
-		return cmp.Or(value, uuid.NewString())
+		return cmp.Or(value, uuid.New().String())
 	})
 	query := url.Values{}
 	for _, param := range route.Params() {

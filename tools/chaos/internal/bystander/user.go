@@ -3,8 +3,7 @@ package bystander
 import (
 	"context"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/tools/internal/sim"
@@ -21,7 +20,7 @@ type User struct {
 func Connect(ctx context.Context, cfg client.Config) (*User, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	u := &User{User: sim.NewUser(cfg), Home: uuid.NewString()}
+	u := &User{User: sim.NewUser(cfg), Home: uuid.New().String()}
 	err := u.Connect(ctx)
 	if err == nil {
 		err = u.CreateProject(ctx, u.Home)

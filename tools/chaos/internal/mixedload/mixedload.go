@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"sync/atomic"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -64,7 +64,7 @@ type session struct {
 // be open, and the relay at address must have a signing key.
 func Run(ctx context.Context, stop <-chan struct{}, host, address string) (Result, error) {
 	key := sim.NewKey()
-	s := &session{key: key, channel: uuid.NewString(), start: time.Now().Unix()}
+	s := &session{key: key, channel: uuid.New().String(), start: time.Now().Unix()}
 	s.HTTPClient = client.NewHTTP(client.Config{URL: "http://" + host, Addr: address, Key: key})
 	defer s.Close()
 	if err := s.send(ctx, nostr.KindCreateChannel, "", nostr.Tag{"name", s.channel}); err != nil {

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
@@ -93,10 +93,10 @@ func newTeam(ctx context.Context, s *suite, events int, gitDir string) (t *team,
 	for _, event := range append(setup,
 		&nostr.Event{Kind: nostr.KindGitRepository, Tags: nostr.Tags{{"d", "code"}, {"buzz-channel", chat}}},
 		&nostr.Event{
-			Kind: nostr.KindWorkflow, Content: echoWorkflow, Tags: nostr.Tags{{"h", echoes}, {"d", uuid.NewString()}},
+			Kind: nostr.KindWorkflow, Content: echoWorkflow, Tags: nostr.Tags{{"h", echoes}, {"d", uuid.New().String()}},
 		},
 		&nostr.Event{
-			Kind: nostr.KindWorkflow, Content: releaseWorkflow, Tags: nostr.Tags{{"h", releases}, {"d", uuid.NewString()}},
+			Kind: nostr.KindWorkflow, Content: releaseWorkflow, Tags: nostr.Tags{{"h", releases}, {"d", uuid.New().String()}},
 		},
 		sdk.NewMessage(releases, "release"),
 	) {

@@ -8,8 +8,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -44,7 +43,7 @@ func (u *user) saveWorkflow(ctx context.Context, channel, trigger, text string, 
 	for i := range steps {
 		fmt.Fprintf(&source, "  - {id: s%d, action: send_message, text: %q}\n", i, text)
 	}
-	return u.Publish(ctx, nostr.KindWorkflow, source.String(), nostr.Tag{"h", channel}, nostr.Tag{"d", uuid.NewString()})
+	return u.Publish(ctx, nostr.KindWorkflow, source.String(), nostr.Tag{"h", channel}, nostr.Tag{"d", uuid.New().String()})
 }
 
 // callGit posts body to a service of the user's repository, and returns the response.
@@ -74,7 +73,7 @@ func (u *user) callGit(ctx context.Context, service string, body io.Reader) (str
 
 // push creates a branch at tip, and returns git's report.
 func (u *user) push(ctx context.Context, pack []byte, tip string) (string, error) {
-	command := packet(fmt.Sprintf("%040d %s refs/heads/%s\x00report-status side-band-64k", 0, tip, uuid.NewString()))
+	command := packet(fmt.Sprintf("%040d %s refs/heads/%s\x00report-status side-band-64k", 0, tip, uuid.New().String()))
 	return u.callGit(ctx, "git-receive-pack", io.MultiReader(strings.NewReader(command+"0000"), bytes.NewReader(pack)))
 }
 

@@ -9,8 +9,7 @@ import (
 	"io"
 	"sync"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -67,7 +66,7 @@ func (s *session) open(ctx context.Context, cluster *local.Cluster, definition s
 	if err := s.send(ctx, nostr.KindCreateChannel, "", nostr.Tag{"name", channel}); err != nil {
 		return err
 	}
-	if err := s.send(ctx, nostr.KindWorkflow, definition, nostr.Tag{"d", uuid.NewString()}); err != nil {
+	if err := s.send(ctx, nostr.KindWorkflow, definition, nostr.Tag{"d", uuid.New().String()}); err != nil {
 		return err
 	}
 	s.sub, err = s.Subscribe(ctx, sdk.Tagged('h', []string{channel}, nostr.KindChat, nostr.KindApprovalRequested,

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/text/uuids"
 )
 
 // Role is a type of identity. Each role has its own index range.
@@ -65,7 +65,7 @@ func (s *Scenario) Key(role Role, index int) *nostr.SecretKey {
 // UUID returns an ID that depends only on the run ID and parts.
 func (s *Scenario) UUID(parts ...any) string {
 	name := s.derive(parts...)
-	return uuid.NewSHA1(uuid.Nil, name[:]).String()
+	return uuids.NewV5(uuid.Nil(), name[:]).String()
 }
 
 // ChannelID returns a channel's ID, which is unique across communities.

@@ -6,8 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
@@ -63,7 +62,7 @@ func (c *workflowShowCmd) Run(ctx context.Context, env command.Env) error {
 		if err != nil {
 			return err
 		}
-		if d.ID == uuid.Nil {
+		if d.ID == uuid.Nil() {
 			return fmt.Errorf(`the workflow has no runs; "apiary workflow runs %s" lists skipped triggers`, c.Workflow)
 		}
 		return env.Table(d, runRows(&d))
@@ -72,7 +71,7 @@ func (c *workflowShowCmd) Run(ctx context.Context, env command.Env) error {
 
 // fetch returns the zero value if the workflow has no runs.
 func (c *workflowShowCmd) fetch(ctx context.Context, relay *sdk.Client) (d sdk.RunDetails, err error) {
-	if c.RunID == uuid.Nil {
+	if c.RunID == uuid.Nil() {
 		list, err := api.ListRuns.Call(ctx, relay, api.RunQuery{Workflow: c.Workflow, Limit: new(1)})
 		if err != nil || len(list.Runs) == 0 {
 			return d, err

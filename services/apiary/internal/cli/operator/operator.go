@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
@@ -37,13 +37,14 @@ const (
 func callWhenReachable[In, Out any](
 	ctx context.Context, e control.Endpoint, action string, op api.Operation[In, Out], in In,
 ) (Out, error) {
-	return backoff.Retry(ctx, func() (Out, error) {
+	out, err := backoff.Retry(ctx, func() (Out, error) {
 		out, err := control.Call(ctx, e, action, op, in)
 		if err != nil && !errors.As(err, new(*control.UnreachableError)) {
 			return out, backoff.Permanent(err)
 		}
 		return out, err
 	}, backoff.WithBackOff(backoff.NewConstantBackOff(reachInterval)), backoff.WithMaxElapsedTime(reachTimeout))
+	return out, backoff.LastError(err)
 }
 
 // awaitPostgres waits while no socket to the database can be opened, for the same reason as

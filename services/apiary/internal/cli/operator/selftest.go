@@ -10,9 +10,9 @@ import (
 	"fmt"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/cenkalti/backoff/v5"
-	"github.com/google/uuid"
+	"github.com/cenkalti/backoff/v7"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -56,7 +56,7 @@ func (c *Selftest) Run(ctx context.Context, env command.Env) error {
 	if _, _, err := archive(ctx, ingest, hostname(host)); err != nil {
 		return errors.Join(stepErr, err)
 	}
-	deletion := api.DeletionRequest{CommunityRef: hostname(host).ref(), Owner: owner, RequestID: uuid.NewString()}
+	deletion := api.DeletionRequest{CommunityRef: hostname(host).ref(), Owner: owner, RequestID: uuid.New().String()}
 	_, err = control.Call(ctx, ingest, "delete "+host, api.DeleteCommunity, deletion)
 	return errors.Join(stepErr, err)
 }
@@ -108,7 +108,7 @@ func (c *Selftest) retry(ctx context.Context, step func(context.Context) error) 
 		defer cancel()
 		return struct{}{}, step(ctx)
 	}, backoff.WithMaxElapsedTime(max(c.Timeout, 1))) // 0 would retry forever
-	return err
+	return backoff.LastError(err)
 }
 
 // tester is the owner of the temporary community.
@@ -186,7 +186,7 @@ func (t *tester) workflow(ctx context.Context) error {
 	if err != nil {
 		return backoff.Permanent(errNoRelayKey)
 	}
-	id := uuid.NewString()
+	id := uuid.New().String()
 	channel := nostr.Tag{"h", id}
 	if _, err := t.publish(ctx, nostr.KindCreateChannel, "", channel, nostr.Tag{"name", id}); err != nil {
 		return err

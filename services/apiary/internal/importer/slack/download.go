@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 
 	"github.com/apiary-relay/apiary/pkg/platform/safehttp"
 )
@@ -74,7 +74,7 @@ func (d *Downloader) download(ctx context.Context, f file, to *os.File) error {
 			return struct{}{}, nil
 		}
 		if wait > 0 {
-			return struct{}{}, backoff.RetryAfter(min(wait, maxRetryAfter))
+			return struct{}{}, backoff.RetryAfter(time.Duration(min(wait, maxRetryAfter))*time.Second, last)
 		}
 		return struct{}{}, last
 	}, backoff.WithMaxTries(downloadTries), backoff.WithMaxElapsedTime(0))

@@ -4,12 +4,13 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"fmt"
+	"uuid"
 
 	"github.com/btcsuite/btcd/btcec/v2"
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
-	"github.com/google/uuid"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/text/uuids"
 )
 
 // Seed is the secret from which all keys and channel IDs derive, so that every run produces the same
@@ -24,7 +25,7 @@ func (s Seed) derive(purpose, id string) []byte {
 
 // channelID returns a UUID, which Buzz's clients require.
 func (s Seed) channelID(id string) string {
-	return uuid.NewSHA1(uuid.Nil, s.derive("channel", id)).String()
+	return uuids.NewV5(uuid.Nil(), s.derive("channel", id)).String()
 }
 
 // signer signs as an author or as the source.

@@ -50,7 +50,7 @@ func (s *Server) Handle(m *httpapi.Mux) {
 
 // handle registers fn, and explains the store's errors to the operator.
 func handle[In, Out any](m *httpapi.Mux, op api.Operation[In, Out], fn func(context.Context, In) (Out, error)) {
-	httpapi.Handle(m, op, func(ctx context.Context, _ httpapi.Caller, in In) (Out, error) {
+	m.Handle(op, func(ctx context.Context, _ httpapi.Caller, in In) (Out, error) {
 		out, err := fn(ctx, in)
 		return out, Explain(err)
 	})

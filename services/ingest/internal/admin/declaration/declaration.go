@@ -72,8 +72,8 @@ type Server struct {
 
 // Handle registers the operations.
 func (s *Server) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.ApplyDeclaration, s.apply)
-	httpapi.Handle(m, api.MoveAccounts, s.moveAccounts)
+	m.Handle(api.ApplyDeclaration, s.apply)
+	m.Handle(api.MoveAccounts, s.moveAccounts)
 }
 
 func (s *Server) moveAccounts(ctx context.Context, c httpapi.Caller, in api.AccountMove) (api.MovedAccounts, error) {

@@ -208,9 +208,9 @@ func (s *Store) recordApproval(ctx context.Context, tx *txn.Tx, r *request) (pol
 
 // Handle registers the operations on transfers.
 func (s *Store) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.ListTransfers, s.ListTransfers)
-	httpapi.Handle(m, api.WithdrawTransfer, s.WithdrawTransfer)
-	httpapi.Handle(m, api.GetEarlierProfile, s.earlierProfile)
+	m.Handle(api.ListTransfers, s.ListTransfers)
+	m.Handle(api.WithdrawTransfer, s.WithdrawTransfer)
+	m.Handle(api.GetEarlierProfile, s.earlierProfile)
 }
 
 // ListTransfers implements api.ListTransfers.

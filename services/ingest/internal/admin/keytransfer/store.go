@@ -48,8 +48,8 @@ func New(db *events.Store, accounts *account.Store, features *command.Registry) 
 
 // Register adds the archive commands to r, and makes a sign-in claim the authors that have its address.
 func (s *Store) Register(r *command.Registry) {
-	command.Register(r, s.archiveHandler(nostr.KindIdentityArchiveRequest, audit.IdentityArchived))
-	command.Register(r, s.archiveHandler(nostr.KindIdentityUnarchiveRequest, audit.IdentityUnarchived))
+	r.Register(s.archiveHandler(nostr.KindIdentityArchiveRequest, audit.IdentityArchived))
+	r.Register(s.archiveHandler(nostr.KindIdentityUnarchiveRequest, audit.IdentityUnarchived))
 	r.OnVanish(func(ctx context.Context, tx *txn.Tx) error { return forgetEmails(ctx, tx, tx.Actor) })
 	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
 		_, err := s.ClaimByEmail(ctx, tx, p.PubKey, p.VerifiedEmail)

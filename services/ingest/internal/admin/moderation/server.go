@@ -16,7 +16,7 @@ import (
 )
 
 // Handle registers the NIP-86 methods that change a community.
-func (s *Store) Handle(m *httpapi.Mux) { httpapi.Handle(m, api.ApplyManagement, s.manage) }
+func (s *Store) Handle(m *httpapi.Mux) { m.Handle(api.ApplyManagement, s.manage) }
 
 func (s *Store) manage(
 	ctx context.Context, c httpapi.Caller, body api.Verbatim[api.ManagementCall],

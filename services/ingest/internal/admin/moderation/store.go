@@ -18,11 +18,11 @@ func New(db *events.Store) *Store { return &Store{db: db} }
 
 // Register adds the moderation commands to r.
 func Register(r *command.Registry) {
-	command.Register(r, banHandler)
-	command.Register(r, unbanHandler)
-	command.Register(r, timeoutHandler)
-	command.Register(r, untimeoutHandler)
-	command.Register(r, resolveReportHandler)
-	command.Register(r, revokeAgentHandler)
+	r.Register(banHandler)
+	r.Register(unbanHandler)
+	r.Register(timeoutHandler)
+	r.Register(untimeoutHandler)
+	r.Register(resolveReportHandler)
+	r.Register(revokeAgentHandler)
 	r.RevokeAgents = revokeAgents
 }

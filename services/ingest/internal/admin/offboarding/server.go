@@ -38,13 +38,13 @@ type Server struct {
 
 // Handle registers the operations.
 func (s *Server) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.Offboard, s.offboard)
-	httpapi.Handle(m, api.OffboardMember, s.offboardMember)
-	httpapi.Handle(m, api.ReinstateMember, s.reinstateMember)
-	httpapi.Handle(m, api.SetOperatorKey, s.setOperatorKey)
-	httpapi.Handle(m, api.ListOwnerlessChannels, s.listOwnerless)
-	httpapi.Handle(m, api.AppointChannelOwner, s.appointOwner)
-	httpapi.Handle(m, api.DeleteOwnerlessChannel, s.deleteOwnerless)
+	m.Handle(api.Offboard, s.offboard)
+	m.Handle(api.OffboardMember, s.offboardMember)
+	m.Handle(api.ReinstateMember, s.reinstateMember)
+	m.Handle(api.SetOperatorKey, s.setOperatorKey)
+	m.Handle(api.ListOwnerlessChannels, s.listOwnerless)
+	m.Handle(api.AppointChannelOwner, s.appointOwner)
+	m.Handle(api.DeleteOwnerlessChannel, s.deleteOwnerless)
 }
 
 func (s *Server) offboard(

@@ -53,11 +53,11 @@ type Server struct {
 
 // Handle registers the operations.
 func (s *Server) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.GetErasure, s.describe)
-	httpapi.Handle(m, api.ErasePerson, s.erasePerson)
-	httpapi.Handle(m, api.DeleteAccount, s.deleteAccount)
-	httpapi.Handle(m, api.ExportAccount, s.exportAccount)
-	httpapi.Handle(m, api.ExportEvents, s.exportEvents)
+	m.Handle(api.GetErasure, s.describe)
+	m.Handle(api.ErasePerson, s.erasePerson)
+	m.Handle(api.DeleteAccount, s.deleteAccount)
+	m.Handle(api.ExportAccount, s.exportAccount)
+	m.Handle(api.ExportEvents, s.exportEvents)
 }
 
 // keysOf returns the keys of the person who has or had key, starting with the current key.

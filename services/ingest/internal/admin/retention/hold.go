@@ -93,7 +93,7 @@ type Holds struct {
 }
 
 // Handle registers the export.
-func (s *Holds) Handle(m *httpapi.Mux) { httpapi.Handle(m, api.ExportHold, s.Export) }
+func (s *Holds) Handle(m *httpapi.Mux) { m.Handle(api.ExportHold, s.Export) }
 
 // Export implements api.ExportHold. It returns a page only after its audit record is committed.
 func (s *Holds) Export(ctx context.Context, c httpapi.Caller, in api.HoldQuery) (page api.HoldPage, err error) {

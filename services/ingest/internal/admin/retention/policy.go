@@ -167,10 +167,10 @@ func (p *policy) expires(e *event) bool {
 
 // Handle registers the operator's operations. A community's own period is one of its settings.
 func (s *Server) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.GetRetention, s.Get)
-	httpapi.Handle(m, api.SetChannelRetention, s.SetChannel)
-	httpapi.Handle(m, api.PreviewRetention, s.Preview)
-	httpapi.Handle(m, api.ConfirmClock, s.ConfirmClock)
+	m.Handle(api.GetRetention, s.Get)
+	m.Handle(api.SetChannelRetention, s.SetChannel)
+	m.Handle(api.PreviewRetention, s.Preview)
+	m.Handle(api.ConfirmClock, s.ConfirmClock)
 }
 
 // Get implements api.GetRetention.

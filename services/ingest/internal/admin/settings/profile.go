@@ -36,7 +36,7 @@ type SetProfile struct {
 
 // Register adds the command of kind 9033 to r.
 func Register(r *command.Registry) {
-	command.Register(r, command.Handler[*SetProfile]{
+	r.Register(command.Handler[*SetProfile]{
 		Kind:    nostr.KindRelaySetProfile,
 		Rules:   policy.CommandRules{AllowTimedOut: true},
 		Parse:   parseSetProfile,

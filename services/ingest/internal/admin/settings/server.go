@@ -34,10 +34,10 @@ type Server struct {
 
 // Handle registers the operations on settings.
 func (s *Server) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.GetSettings, s.get)
-	httpapi.Handle(m, api.UpdateSettings, s.update)
-	httpapi.Handle(m, api.GetCommunitySettings, s.getForOperator)
-	httpapi.Handle(m, api.UpdateCommunitySettings, s.updateForOperator)
+	m.Handle(api.GetSettings, s.get)
+	m.Handle(api.UpdateSettings, s.update)
+	m.Handle(api.GetCommunitySettings, s.getForOperator)
+	m.Handle(api.UpdateCommunitySettings, s.updateForOperator)
 }
 
 func (s *Server) get(ctx context.Context, c httpapi.Caller, _ api.Empty) (v api.SettingsView, err error) {

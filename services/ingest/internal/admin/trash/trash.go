@@ -68,9 +68,9 @@ type Server struct {
 
 // Handle registers the operations.
 func (s *Server) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.ListTrash, s.List)
-	httpapi.Handle(m, api.RestoreTrash, s.Restore)
-	httpapi.Handle(m, api.EraseTrash, s.Erase)
+	m.Handle(api.ListTrash, s.List)
+	m.Handle(api.RestoreTrash, s.Restore)
+	m.Handle(api.EraseTrash, s.Erase)
 }
 
 // Restore implements api.RestoreTrash.

@@ -183,22 +183,22 @@ func New(cfg Config) *Server {
 
 // Handle registers the operations.
 func (s *Server) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.CreateAgent, s.create)
-	httpapi.Handle(m, api.ListAgents, s.list)
-	httpapi.Handle(m, api.UpdateAgent, s.update)
-	httpapi.Handle(m, api.ReplaceAgentToken, s.replaceToken)
-	httpapi.Handle(m, api.RevokeAgent, s.revoke)
-	httpapi.Handle(m, api.ListTurns, s.listTurns)
-	httpapi.Handle(m, api.GetTurnOutput, s.output)
-	httpapi.Handle(m, api.StopTurn, s.stop)
-	httpapi.Handle(m, api.ClaimTurn, s.claim)
-	httpapi.Handle(m, api.RenewTurn, s.renew)
-	httpapi.Handle(m, api.FinishTurn, s.finish)
-	httpapi.Handle(m, api.ReleaseTurn, s.release)
-	httpapi.Handle(m, api.UseRemote, s.useRemote)
-	httpapi.Handle(m, api.RequestPushApproval, s.requestPush)
-	httpapi.Handle(m, api.RequestApproval, s.requestApproval)
-	httpapi.Handle(m, api.AwaitApproval, s.awaitApproval)
+	m.Handle(api.CreateAgent, s.create)
+	m.Handle(api.ListAgents, s.list)
+	m.Handle(api.UpdateAgent, s.update)
+	m.Handle(api.ReplaceAgentToken, s.replaceToken)
+	m.Handle(api.RevokeAgent, s.revoke)
+	m.Handle(api.ListTurns, s.listTurns)
+	m.Handle(api.GetTurnOutput, s.output)
+	m.Handle(api.StopTurn, s.stop)
+	m.Handle(api.ClaimTurn, s.claim)
+	m.Handle(api.RenewTurn, s.renew)
+	m.Handle(api.FinishTurn, s.finish)
+	m.Handle(api.ReleaseTurn, s.release)
+	m.Handle(api.UseRemote, s.useRemote)
+	m.Handle(api.RequestPushApproval, s.requestPush)
+	m.Handle(api.RequestApproval, s.requestApproval)
+	m.Handle(api.AwaitApproval, s.awaitApproval)
 }
 
 // Register makes r pass on decisions, requests to vanish and key replacements.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
@@ -21,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/text/uuids"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -259,7 +259,7 @@ func (m message) named(ctx context.Context, r txn.Reader) ([]nostr.PubKey, error
 func (m message) fromWorkflow(ctx context.Context, r txn.Reader, p *prompt) ([]nostr.PubKey, error) {
 	steps := slices.Collect(m.event.Tags.All(kind.WorkflowTag)) // name, workflow, run, step and depth
 	addressed := taggedKeys(m.event, kind.PromptTag)
-	isStep := len(steps) == 1 && len(steps[0]) >= 4 && uuid.Validate(steps[0][1]) == nil
+	isStep := len(steps) == 1 && len(steps[0]) >= 4 && uuids.Valid(steps[0][1])
 	if !isStep || len(addressed) == 0 {
 		return nil, nil
 	}

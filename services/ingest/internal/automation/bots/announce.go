@@ -5,8 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -230,7 +229,7 @@ func tellModerators(ctx context.Context, tx *txn.Tx, bot botRow) error {
 		keys := []nostr.PubKey{bot.PubKey, moderator}
 		h, err := channel.FindDirect(ctx, tx, keys)
 		if err == nil && h == "" {
-			h = uuid.NewString()
+			h = uuid.New().String()
 			err = channel.CreateDirect(ctx, tx, h, keys)
 		}
 		if err != nil {

@@ -102,15 +102,15 @@ type Server struct {
 
 // Handle registers the operations.
 func (s *Server) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.CreateBot, s.create)
-	httpapi.Handle(m, api.ListBots, s.list)
-	httpapi.Handle(m, api.DeleteBot, s.delete)
-	httpapi.Handle(m, api.CreateBotToken, s.createToken)
-	httpapi.Handle(m, api.KeepBotToken, s.keepToken)
-	httpapi.Handle(m, api.MoveWebhook, s.moveWebhook)
-	httpapi.Handle(m, api.MoveWorkflow, s.moveWorkflow)
-	httpapi.Handle(m, api.OpenSlackUpload, s.openUpload)
-	httpapi.Handle(m, api.FinishSlackUpload, s.finishUpload)
+	m.Handle(api.CreateBot, s.create)
+	m.Handle(api.ListBots, s.list)
+	m.Handle(api.DeleteBot, s.delete)
+	m.Handle(api.CreateBotToken, s.createToken)
+	m.Handle(api.KeepBotToken, s.keepToken)
+	m.Handle(api.MoveWebhook, s.moveWebhook)
+	m.Handle(api.MoveWorkflow, s.moveWorkflow)
+	m.Handle(api.OpenSlackUpload, s.openUpload)
+	m.Handle(api.FinishSlackUpload, s.finishUpload)
 	m.HandleRaw(s.slackHandler(m), api.CallSlack, api.CallSlackWithGet)
 }
 

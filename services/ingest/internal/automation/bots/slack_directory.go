@@ -11,12 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/text/uuids"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -85,7 +84,7 @@ func (c *slackCall) channel(ctx context.Context, text string) (ch destination, e
 		if byID != nil && !errors.Is(byID, errNoChannel) && !errors.Is(byID, errNotInChannel) {
 			return byID
 		}
-		if byID != nil || uuid.Validate(text) != nil {
+		if byID != nil || !uuids.Valid(text) {
 			named, err = sqlNamed(r.Community, r.Actor, strings.TrimPrefix(text, "#")).All(ctx, r.Conn)
 		}
 		return err

@@ -93,7 +93,7 @@ type Store struct {
 func (s *Store) Register(r *command.Registry) {
 	r.OnDelete(orphan)
 	r.OnReplace(inherit)
-	command.Register(r, command.Handler[gitrepo.Announcement]{
+	r.Register(command.Handler[gitrepo.Announcement]{
 		Kind:    nostr.KindGitRepository,
 		Rules:   policy.CommandRules{DenyGuests: true, Scope: ":git"}, // keeps names unique and the quota exact
 		Parse:   parse,

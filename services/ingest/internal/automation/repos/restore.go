@@ -29,7 +29,7 @@ var (
 )
 
 // Handle registers the operations.
-func (s *Store) Handle(m *httpapi.Mux) { httpapi.Handle(m, api.RestoreRepository, s.restore) }
+func (s *Store) Handle(m *httpapi.Mux) { m.Handle(api.RestoreRepository, s.restore) }
 
 func (s *Store) restore(
 	ctx context.Context, c httpapi.Caller, in api.DeletedRepositoryRef,

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/text/uuids"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -79,7 +80,7 @@ func parseTrigger(ve *policy.ValidatedEvent) (*trigger, policy.Verdict) {
 	if err != nil {
 		return nil, policy.Invalid(err.Error())
 	}
-	run := uuid.NewSHA1(id, fmt.Appendf(nil, "%d:%s", ve.Community, ve.Event.ID))
+	run := uuids.NewV5(id, fmt.Appendf(nil, "%d:%s", ve.Community, ve.Event.ID))
 	return &trigger{workflow: id, run: run, inputs: inputs}, policy.Verdict{}
 }
 

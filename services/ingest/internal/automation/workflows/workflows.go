@@ -4,7 +4,7 @@
 package workflows
 
 import (
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -20,10 +20,10 @@ var rules = policy.CommandRules{Scope: ":workflow", NeedsKey: true}
 func Register(r *command.Registry) {
 	saving := saveHandler
 	saving.Execute = saveForOwner
-	command.Register(r, saving)
-	command.Register(r, triggerHandler)
-	command.Register(r, decideHandler(r, nostr.KindGrantApproval, api.StatusGranted, audit.ApprovalGranted))
-	command.Register(r, decideHandler(r, nostr.KindDenyApproval, api.StatusDenied, audit.ApprovalDenied))
+	r.Register(saving)
+	r.Register(triggerHandler)
+	r.Register(decideHandler(r, nostr.KindGrantApproval, api.StatusGranted, audit.ApprovalGranted))
+	r.Register(decideHandler(r, nostr.KindDenyApproval, api.StatusDenied, audit.ApprovalDenied))
 	r.OnVanish(forgetForwarder)
 }
 

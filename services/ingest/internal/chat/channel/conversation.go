@@ -3,8 +3,7 @@ package channel
 import (
 	"context"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -48,9 +47,9 @@ type Open struct {
 // RegisterConversations adds the conversation commands to r. Lowering quota does not affect existing
 // conversations.
 func RegisterConversations(r *command.Registry, quota Quota) {
-	command.Register(r, openHandler(nostr.KindOpenConversation, parseOpen, quota))
-	command.Register(r, openHandler(nostr.KindAddToConversation, parseAdd, quota))
-	command.Register(r, hideHandler)
+	r.Register(openHandler(nostr.KindOpenConversation, parseOpen, quota))
+	r.Register(openHandler(nostr.KindAddToConversation, parseAdd, quota))
+	r.Register(hideHandler)
 	r.OnVanish(clearHidden)
 }
 
@@ -189,7 +188,7 @@ func (o *Open) execute(ctx context.Context, tx *txn.Tx, quota Quota) (policy.Ver
 		}
 	}
 	// An ID derived from the participants would let others probe for a conversation or take its ID first.
-	o.h = uuid.NewString()
+	o.h = uuid.New().String()
 	return Opened(o.h, true), CreateDirect(ctx, tx, o.h, keys)
 }
 

@@ -30,8 +30,8 @@ DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2 A
 
 // HandleInvites registers the operations on the channels' invites.
 func (s *Store) HandleInvites(m *httpapi.Mux) {
-	httpapi.Handle(m, api.ListChannelInvites, s.listInvites)
-	httpapi.Handle(m, api.RevokeChannelInvite, s.revokeInvite)
+	m.Handle(api.ListChannelInvites, s.listInvites)
+	m.Handle(api.RevokeChannelInvite, s.revokeInvite)
 }
 
 func (s *Store) listInvites(

@@ -21,15 +21,15 @@ func New(db *events.Store, quota Quota) *Store { return &Store{db: db, quota: qu
 
 // Register adds the channel commands to r.
 func (s *Store) Register(r *command.Registry) {
-	command.Register(r, s.createHandler())
-	command.Register(r, editHandler)
-	command.Register(r, deleteHandler)
-	command.Register(r, putUserHandler)
-	command.Register(r, removeUserHandler)
-	command.Register(r, joinHandler)
-	command.Register(r, leaveHandler)
-	command.Register(r, createInviteHandler)
-	command.Register(r, deleteEventHandler)
-	command.Register(r, pinsHandler)
+	r.Register(s.createHandler())
+	r.Register(editHandler)
+	r.Register(deleteHandler)
+	r.Register(putUserHandler)
+	r.Register(removeUserHandler)
+	r.Register(joinHandler)
+	r.Register(leaveHandler)
+	r.Register(createInviteHandler)
+	r.Register(deleteEventHandler)
+	r.Register(pinsHandler)
 	r.OnVanish(removeAgentsOnVanish)
 }

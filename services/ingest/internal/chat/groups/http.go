@@ -7,11 +7,11 @@ import (
 
 // Handle registers the operations on groups.
 func (s *Store) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.ListGroups, s.List)
-	httpapi.Handle(m, api.GetGroup, s.Get)
-	httpapi.Handle(m, api.CreateGroup, s.Create)
-	httpapi.Handle(m, api.UpdateGroup, s.Update)
-	httpapi.Handle(m, api.DeleteGroup, s.Delete)
-	httpapi.Handle(m, api.LinkGroup, s.Link)
-	httpapi.Handle(m, api.UnlinkGroup, s.Unlink)
+	m.Handle(api.ListGroups, s.List)
+	m.Handle(api.GetGroup, s.Get)
+	m.Handle(api.CreateGroup, s.Create)
+	m.Handle(api.UpdateGroup, s.Update)
+	m.Handle(api.DeleteGroup, s.Delete)
+	m.Handle(api.LinkGroup, s.Link)
+	m.Handle(api.UnlinkGroup, s.Unlink)
 }

@@ -11,8 +11,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/platform/stepup"
+	"github.com/apiary-relay/apiary/pkg/text/uuids"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
@@ -129,10 +130,10 @@ func speaks(key string) string {
 // Register adds the huddle commands to r, and makes every loss of access eject the affected peers.
 func Register(r *command.Registry) {
 	object := func(tx *txn.Tx, backing string) audit.Object { return audit.Channel(backing).In(tx.Channel) }
-	command.Register(r, command.Handler[string]{
+	r.Register(command.Handler[string]{
 		Kind: nostr.KindHuddleStarted, Parse: parseBacking, Execute: start, Action: audit.HuddleStarted, Object: object,
 	})
-	command.Register(r, command.Handler[string]{
+	r.Register(command.Handler[string]{
 		Kind: nostr.KindHuddleEnded, Parse: parseBacking, Execute: end, Action: audit.HuddleEnded, Object: object,
 	})
 	r.OnAccessChange(enforce)
@@ -157,7 +158,7 @@ func parseBacking(ve *policy.ValidatedEvent) (string, policy.Verdict) {
 	err := errors.Join(json.Unmarshal(text, &parsed), json.Unmarshal(text, &fields))
 	// Go ignores the case of a field's name and most clients do not. They must all read the same huddle.
 	unambiguous := fields["ephemeral_channel_id"] == parsed.Channel
-	if err != nil || !unambiguous || uuid.Validate(parsed.Channel) != nil || !nostr.ValidChannelID(parsed.Channel) {
+	if err != nil || !unambiguous || !uuids.Valid(parsed.Channel) || !nostr.ValidChannelID(parsed.Channel) {
 		return "", policy.Invalid("huddle content must be JSON with a UUID in ephemeral_channel_id")
 	}
 	return parsed.Channel, policy.Verdict{}

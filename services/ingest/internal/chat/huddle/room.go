@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
@@ -34,8 +34,8 @@ type roomRow struct {
 	Protocol                       uint32
 	LastLeft                       []byte
 
-	// The other fields describe a peer, if Admission is valid.
-	Admission                  uuid.NullUUID
+	// The other fields describe a peer, if Admission is not nil.
+	Admission                  *uuid.UUID
 	PubKey                     nostr.PubKey
 	Index, Epoch, Joined, Left int64
 	ExpiresAt                  time.Time
@@ -186,11 +186,11 @@ func load(ctx context.Context, db txn.Reader, id uuid.UUID) (*room, error) {
 		lastLeft: first.LastLeft, ended: first.Ended, due: first.Due, closed: first.Closed,
 	}
 	for _, row := range rows {
-		if !row.Admission.Valid {
+		if row.Admission == nil {
 			continue
 		}
 		p := peer{
-			admission: row.Admission.UUID, key: row.PubKey, index: row.Index, epoch: row.Epoch, joined: row.Joined,
+			admission: *row.Admission, key: row.PubKey, index: row.Index, epoch: row.Epoch, joined: row.Joined,
 			left: row.Left, expiresAt: row.ExpiresAt, expired: row.Expired, allowed: row.Allowed,
 		}
 		if p.left == 0 {

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -213,7 +213,7 @@ func (s *Server) RenewHuddle(
 		return err
 	})
 	if err == nil && r != nil && r.needsSettling() {
-		r, err = s.settle(ctx, tenant.ID(req.GetCommunity()), id, uuid.Nil)
+		r, err = s.settle(ctx, tenant.ID(req.GetCommunity()), id, uuid.Nil())
 	}
 	if err != nil {
 		return nil, txn.RPCError(err, "renew the huddle")
@@ -266,7 +266,7 @@ func (s *Server) settle(ctx context.Context, community tenant.ID, id, leaving uu
 func (s *Server) Sweep(ctx context.Context, limit int) (int, error) {
 	keys, err := sqlAbandoned(limit).All(ctx, s.DB.Pool)
 	for _, k := range keys {
-		_, settleErr := s.settle(ctx, k.Community, k.ID, uuid.Nil)
+		_, settleErr := s.settle(ctx, k.Community, k.ID, uuid.Nil())
 		err = errors.Join(err, settleErr)
 	}
 	if err != nil {

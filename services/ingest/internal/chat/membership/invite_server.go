@@ -24,14 +24,14 @@ const maxCodeBytes = 256
 
 // Handle registers the operations on invites and on the join policy.
 func (s *Store) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.CreateInvite, s.createInvite)
-	httpapi.Handle(m, api.CreateInviteEvent, s.createInviteEvent)
-	httpapi.Handle(m, api.ListInvites, s.ListInvites)
-	httpapi.Handle(m, api.RevokeInvite, s.RevokeInvite)
-	httpapi.Handle(m, api.ClaimInvite, s.claimInvite)
-	httpapi.Handle(m, api.CheckInvite, s.checkInvite)
-	httpapi.Handle(m, api.GetJoinPolicy, s.getJoinPolicy)
-	httpapi.Handle(m, api.AcceptJoinPolicy, s.acceptJoinPolicy)
+	m.Handle(api.CreateInvite, s.createInvite)
+	m.Handle(api.CreateInviteEvent, s.createInviteEvent)
+	m.Handle(api.ListInvites, s.ListInvites)
+	m.Handle(api.RevokeInvite, s.RevokeInvite)
+	m.Handle(api.ClaimInvite, s.claimInvite)
+	m.Handle(api.CheckInvite, s.checkInvite)
+	m.Handle(api.GetJoinPolicy, s.getJoinPolicy)
+	m.Handle(api.AcceptJoinPolicy, s.acceptJoinPolicy)
 	var p JoinPolicy
 	if s.joinPolicy != nil {
 		p = *s.joinPolicy

@@ -33,9 +33,9 @@ func New(db *events.Store, joinPolicy *JoinPolicy) *Store {
 
 // Register adds the membership commands to r.
 func (s *Store) Register(r *command.Registry) {
-	command.Register(r, addMemberHandler)
-	command.Register(r, removeMemberHandler)
-	command.Register(r, changeRoleHandler)
-	command.Register(r, s.joinHandler())
-	command.Register(r, leaveHandler)
+	r.Register(addMemberHandler)
+	r.Register(removeMemberHandler)
+	r.Register(changeRoleHandler)
+	r.Register(s.joinHandler())
+	r.Register(leaveHandler)
 }

@@ -4,8 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
@@ -103,7 +102,7 @@ func checkRelink(ctx context.Context, tx *txn.Tx, p Person, l Login) error {
 // shelveKey moves p's key to a row of its own, without an issuer. The row keeps the copy in escrow, which may be the
 // only one. It also keeps the key's lease ended, or an exported copy would outlast the person's access.
 func (s *Store) shelveKey(ctx context.Context, tx *txn.Tx, p Person) error {
-	shelf := Person{ID: uuid.NewString(), communityUUID: p.communityUUID}
+	shelf := Person{ID: uuid.New().String(), communityUUID: p.communityUUID}
 	args := setKeyArgs{Community: tx.Community, ID: shelf.ID, PubKey: &p.PubKey}
 	if p.Escrowed {
 		key, err := s.openKey(p)

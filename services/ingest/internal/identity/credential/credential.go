@@ -185,14 +185,14 @@ type Server struct {
 
 // Handle registers the operations on credentials.
 func (s *Server) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.CreateToken, s.CreateToken)
-	httpapi.Handle(m, api.ListTokens, s.ListTokens)
-	httpapi.Handle(m, api.RevokeToken, s.RevokeToken)
-	httpapi.Handle(m, api.RevokeTokens, s.RevokeTokens)
-	httpapi.Handle(m, api.StartSession, s.startSession)
-	httpapi.Handle(m, api.EndSession, s.endSession)
-	httpapi.Handle(m, api.ListDelegations, s.listDelegations)
-	httpapi.Handle(m, api.KeepDelegation, s.keepDelegation)
+	m.Handle(api.CreateToken, s.CreateToken)
+	m.Handle(api.ListTokens, s.ListTokens)
+	m.Handle(api.RevokeToken, s.RevokeToken)
+	m.Handle(api.RevokeTokens, s.RevokeTokens)
+	m.Handle(api.StartSession, s.startSession)
+	m.Handle(api.EndSession, s.endSession)
+	m.Handle(api.ListDelegations, s.listDelegations)
+	m.Handle(api.KeepDelegation, s.keepDelegation)
 }
 
 // Digest returns a secret's public ID and its hash. Secrets have 128 random bits, so a fast hash is

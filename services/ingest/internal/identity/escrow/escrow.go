@@ -56,10 +56,10 @@ type Server struct {
 
 // Handle registers the operations on escrowed keys.
 func (s *Server) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.AttestAgent, s.attest)
-	httpapi.Handle(m, api.EncryptForSelf, s.cipher(nip44.Encrypt))
-	httpapi.Handle(m, api.DecryptForSelf, s.cipher(nip44.Decrypt))
-	httpapi.Handle(m, api.ExportKey, s.export)
+	m.Handle(api.AttestAgent, s.attest)
+	m.Handle(api.EncryptForSelf, s.cipher(nip44.Encrypt))
+	m.Handle(api.DecryptForSelf, s.cipher(nip44.Decrypt))
+	m.Handle(api.ExportKey, s.export)
 }
 
 // heldKey returns the escrowed key of user, or errKeyNotHeld.

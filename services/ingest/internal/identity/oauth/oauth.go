@@ -34,15 +34,15 @@ type Server struct {
 
 // Handle registers the operations.
 func (s *Server) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.GetLogin, s.getLogin)
-	httpapi.Handle(m, api.ApproveLogin, s.approveLogin)
-	httpapi.Handle(m, api.DenyLogin, s.denyLogin)
+	m.Handle(api.GetLogin, s.getLogin)
+	m.Handle(api.ApproveLogin, s.approveLogin)
+	m.Handle(api.DenyLogin, s.denyLogin)
 	m.HandleRaw(oauthEndpoint(m, s.authorizeDevice), api.AuthorizeDevice)
 	m.HandleRaw(oauthEndpoint(m, s.issueToken), api.OAuthToken)
 	m.HandleRaw(oauthEndpoint(m, s.revokeGrant), api.RevokeGrant)
 	m.HandleRaw(registerClient, api.RegisterClient)
-	httpapi.Handle(m, api.CheckConsent, checkConsent)
-	httpapi.Handle(m, api.GiveConsent, s.giveConsent)
+	m.Handle(api.CheckConsent, checkConsent)
+	m.Handle(api.GiveConsent, s.giveConsent)
 }
 
 // oauthError is an error response of RFC 6749, section 5.2.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 	"golang.org/x/oauth2"
 
 	"github.com/apiary-relay/apiary/pkg/platform/safehttp"

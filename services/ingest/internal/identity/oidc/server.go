@@ -50,17 +50,17 @@ func New(deps Deps) (*Server, error) {
 
 // Handle registers the operations of company sign-in.
 func (s *Server) Handle(m *httpapi.Mux) {
-	httpapi.Handle(m, api.GetSignIn, s.info)
-	httpapi.Handle(m, api.StartSignIn, s.start)
-	httpapi.Handle(m, api.FinishSignIn, s.finish)
-	httpapi.Handle(m, api.GetAccountLink, s.accountLink)
-	httpapi.Handle(m, api.GetSignInImpact, s.impact)
-	httpapi.Handle(m, api.GetProvider, s.getProvider)
-	httpapi.Handle(m, api.SetProvider, s.putProvider)
-	httpapi.Handle(m, api.RemoveProvider, s.deleteProvider)
-	httpapi.Handle(m, api.ListPeople, s.listPeople)
-	httpapi.Handle(m, api.StartSignInTest, s.startTrial)
-	httpapi.Handle(m, api.FinishSignInTest, s.finishTrial)
+	m.Handle(api.GetSignIn, s.info)
+	m.Handle(api.StartSignIn, s.start)
+	m.Handle(api.FinishSignIn, s.finish)
+	m.Handle(api.GetAccountLink, s.accountLink)
+	m.Handle(api.GetSignInImpact, s.impact)
+	m.Handle(api.GetProvider, s.getProvider)
+	m.Handle(api.SetProvider, s.putProvider)
+	m.Handle(api.RemoveProvider, s.deleteProvider)
+	m.Handle(api.ListPeople, s.listPeople)
+	m.Handle(api.StartSignInTest, s.startTrial)
+	m.Handle(api.FinishSignInTest, s.finishTrial)
 	m.HandleRaw(func(w http.ResponseWriter, r *http.Request) error {
 		return m.Limit(r.Context(), func(ctx context.Context) error { return s.confirmTrial(ctx, w, r.URL) })
 	}, api.SignInTestCallback)

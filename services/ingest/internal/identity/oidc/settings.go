@@ -8,9 +8,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"uuid"
 
 	"github.com/coreos/go-oidc/v3/oidc"
-	"github.com/google/uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/access"
@@ -208,7 +208,7 @@ func (s *Server) listPeople(
 	if err := s.authorize(ctx, caller, access.RoleAdmin); err != nil {
 		return out, err
 	}
-	after, err := uuid.Parse(cmp.Or(in.After, uuid.Nil.String()))
+	after, err := uuid.Parse(cmp.Or(in.After, uuid.Nil().String()))
 	if err != nil {
 		return out, fault.New(fault.Invalid, "after must be the next value of an earlier response")
 	}

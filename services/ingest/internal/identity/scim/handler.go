@@ -6,12 +6,12 @@ import (
 	"net/http"
 	"strings"
 	"unicode/utf8"
+	"uuid"
 
 	"github.com/elimity-com/scim"
 	scimerrors "github.com/elimity-com/scim/errors"
 	"github.com/elimity-com/scim/optional"
 	"github.com/elimity-com/scim/schema"
-	"github.com/google/uuid"
 
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -73,7 +73,7 @@ func validID(id string) bool {
 
 // Create implements scim.ResourceHandler.
 func (h handler) Create(r *http.Request, attributes scim.ResourceAttributes) (out scim.Resource, err error) {
-	id := uuid.NewString()
+	id := uuid.New().String()
 	err = h.server.write(r, func(ctx context.Context, tx *txn.Tx) error {
 		if err := h.store.save(ctx, tx, id, maps.Clone(attributes)); err != nil {
 			return err

@@ -74,7 +74,7 @@ type Server struct {
 // Handle registers the SCIM routes and the operation that reports on them.
 func (s *Server) Handle(m *httpapi.Mux) {
 	s.mux = m
-	httpapi.Handle(m, api.GetProvisioning, s.status)
+	m.Handle(api.GetProvisioning, s.status)
 	m.HandleRaw(func(w http.ResponseWriter, r *http.Request) error {
 		return m.Limit(r.Context(), func(ctx context.Context) error {
 			s.ServeHTTP(w, r.Clone(ctx))

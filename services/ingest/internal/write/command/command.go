@@ -75,7 +75,7 @@ type handler interface {
 
 // Register adds h to r. Like http.ServeMux.Handle, it panics if h is invalid or its kind is already
 // registered, so the mistake surfaces at startup.
-func Register[P any](r *Registry, h Handler[P]) {
+func (r *Registry) Register[P any](h Handler[P]) {
 	if err := h.validate(r); err != nil {
 		panic(fmt.Sprintf("register command kind %d: %v", h.Kind, err))
 	}

@@ -139,7 +139,7 @@ type Database interface {
 type Server struct{ DB Database }
 
 // Handle registers the lookup.
-func (s *Server) Handle(m *httpapi.Mux) { httpapi.Handle(m, api.LookUpNames, s.LookUp) }
+func (s *Server) Handle(m *httpapi.Mux) { m.Handle(api.LookUpNames, s.LookUp) }
 
 // errScopedProfiles leaves a token's limits on kinds and channels to the gateway, which applies them to queries.
 var errScopedProfiles = fault.New(fault.Restricted, "an API token cannot ask for profiles here; query their events")

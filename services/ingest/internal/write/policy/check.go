@@ -1,20 +1,18 @@
 package policy
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/text/uuids"
 )
 
 // Limits configures Check.
@@ -178,8 +176,7 @@ func (ve *ValidatedEvent) checkChannel() Verdict {
 // newChannelID derives a UUID from a creation event's ID, so a resubmission refers to the same
 // channel. It has version 4 because strict parsers accept only versions 1 to 5.
 func newChannelID(id nostr.ID) string {
-	u, _ := uuid.NewRandomFromReader(bytes.NewReader(id[:])) // an ID is longer than a UUID
-	return u.String()
+	return uuids.V4FromHash(id).String()
 }
 
 // maxDTagBytes is the maximum size of an addressable event's d tag.
