@@ -2,10 +2,10 @@ package api
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -67,11 +67,12 @@ const (
 func (s *AgentSettings) Validate() error {
 	switch {
 	case s.Name != strings.TrimSpace(s.Name):
-		return errors.New("name must not start or end with a space")
+		return errcode.NameInvalid.Errorf("name must not start or end with a space")
 	case len(s.Prompters) > MaxAgentPrompters:
-		return fmt.Errorf("too many prompters (maximum %d)", MaxAgentPrompters)
+		return errcode.TooManyItems.Errorf("too many prompters (maximum %d)", MaxAgentPrompters)
 	case len(s.Instructions) > MaxInstructionBytes, strings.ContainsRune(s.Instructions, 0):
-		return fmt.Errorf("instructions must have at most %d bytes, and no NUL character", MaxInstructionBytes)
+		return errcode.TextTooLong.Errorf(
+			"instructions must have at most %d bytes, and no NUL character", MaxInstructionBytes)
 	case s.DailyTokens < 0:
 		return errors.New("daily_tokens must not be negative")
 	}
@@ -89,7 +90,7 @@ type AgentRequest struct {
 func (r *AgentRequest) Validate() error {
 	invalid := func(id string) bool { return !nostr.ValidChannelID(id) }
 	if len(r.Channels) > MaxAgentChannels || slices.ContainsFunc(r.Channels, invalid) {
-		return fmt.Errorf("channels must have at most %d channel IDs", MaxAgentChannels)
+		return errcode.TooManyItems.Errorf("channels must have at most %d channel IDs", MaxAgentChannels)
 	}
 	return r.AgentSettings.Validate()
 }

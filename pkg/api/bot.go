@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 	"uuid"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 )
@@ -116,7 +117,8 @@ type BotRequest struct {
 func (r *BotRequest) Validate() error {
 	if r.Name == "" || r.Name != strings.TrimSpace(r.Name) || utf8.RuneCountInString(r.Name) > MaxBotNameLength ||
 		strings.ContainsFunc(r.Name, func(r rune) bool { return !unicode.IsGraphic(r) }) {
-		return fmt.Errorf("name must have 1 to %d printable characters, without spaces at its ends", MaxBotNameLength)
+		return errcode.NameInvalid.Errorf(
+			"name must have 1 to %d printable characters, without spaces at its ends", MaxBotNameLength)
 	}
 	return nil
 }

@@ -2,13 +2,13 @@ package api
 
 import (
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -200,8 +200,9 @@ type GroupRequest struct {
 // Validate returns an error that describes the first invalid field.
 func (r *GroupRequest) Validate() error {
 	if !ValidHandle(r.Handle) {
-		return fmt.Errorf("the handle must have 1 to %d lowercase letters, digits, hyphens or underscores, "+
-			"start with a letter or digit, and not be channel, here or everyone", MaxHandleBytes)
+		return errcode.HandleInvalid.Errorf(
+			"the handle must have 1 to %d lowercase letters, digits, hyphens or underscores, "+
+				"start with a letter or digit, and not be channel, here or everyone", MaxHandleBytes)
 	}
 	return errors.Join(checkText("name", r.Name), checkText("claim", r.Claim))
 }
@@ -217,14 +218,15 @@ type GroupUpdate struct {
 // Validate returns an error that describes the first invalid field.
 func (u *GroupUpdate) Validate() error {
 	if len(u.Add)+len(u.Remove) > MaxGroupChanges {
-		return fmt.Errorf("too many keys in one request (maximum %d)", MaxGroupChanges)
+		return errcode.TooManyItems.Errorf("too many keys in one request (maximum %d)", MaxGroupChanges)
 	}
 	return checkText("name", u.Name)
 }
 
 func checkText(field, text string) error {
 	if len(text) > MaxGroupNameBytes || !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {
-		return fmt.Errorf("the %s must have at most %d bytes and no control characters", field, MaxGroupNameBytes)
+		return errcode.TextTooLong.Errorf(
+			"the %s must have at most %d bytes and no control characters", field, MaxGroupNameBytes)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -99,7 +100,7 @@ func (r *InviteRequest) Validate() error {
 	case len(r.Channels) > 0 && r.Role != "guest":
 		return errors.New("only an invite with the role guest can name channels")
 	case len(r.Channels) > MaxInviteChannels || slices.ContainsFunc(r.Channels, invalid):
-		return fmt.Errorf("channels must be at most %d channel IDs", MaxInviteChannels)
+		return errcode.TooManyItems.Errorf("channels must be at most %d channel IDs", MaxInviteChannels)
 	}
 	return nil
 }

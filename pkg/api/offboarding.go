@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -57,7 +58,7 @@ func (r *OffboardRequest) Validate() error {
 	case len(r.PubKeys) == 0, len(r.PubKeys) > MaxOffboarded, slices.Contains(r.PubKeys, nostr.PubKey{}):
 		return fmt.Errorf("pubkeys must have 1 to %d public keys", MaxOffboarded)
 	case len(r.Reason) > MaxReasonBytes, strings.ContainsRune(r.Reason, 0):
-		return fmt.Errorf("reason must be text of at most %d bytes", MaxReasonBytes)
+		return errcode.TextTooLong.Errorf("reason must be text of at most %d bytes", MaxReasonBytes)
 	}
 	return nil
 }

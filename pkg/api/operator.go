@@ -1,10 +1,10 @@
 package api
 
 import (
-	"errors"
 	"net/mail"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -110,7 +110,7 @@ type TestEmail struct {
 // Validate checks that the address has no display name or angle brackets.
 func (e *TestEmail) Validate() error {
 	if parsed, err := mail.ParseAddress(e.Address); err != nil || parsed.Address != e.Address {
-		return errors.New("address must be an email address, such as you@example.com")
+		return errcode.EmailInvalid.Errorf("address must be an email address, such as you@example.com")
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"errors"
-	"fmt"
 	"iter"
 	"regexp"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -96,7 +96,7 @@ func (p *Preferences) Apply(c PreferencesChange, now time.Time) (err error) {
 	if c.PausedUntil != nil {
 		p.PausedUntil = *c.PausedUntil
 		if p.PausedUntil < 0 || p.PausedUntil > now.Add(MaxPause).Unix() {
-			return errors.New("paused_until must be in Unix seconds, and at most a year ahead")
+			return errcode.PauseTooLong.Errorf("paused_until must be in Unix seconds, and at most a year ahead")
 		}
 	}
 	if c.Language != nil {
@@ -132,7 +132,7 @@ func (p *Preferences) setLevels(levels map[string]NotificationLevel, now time.Ti
 		p.UpdatedAt = now.Unix()
 	}
 	if len(p.Channels) > MaxChannelLevels {
-		return fmt.Errorf("at most %d channels can have a level; reset one first", MaxChannelLevels)
+		return errcode.TooManyLevels.Errorf("at most %d channels can have a level; reset one first", MaxChannelLevels)
 	}
 	return nil
 }
@@ -152,14 +152,14 @@ func (p *Preferences) noteMute(channel string, level NotificationLevel) {
 
 func normalizeKeywords(list []string) ([]string, error) {
 	if len(list) > MaxKeywords {
-		return nil, fmt.Errorf("keywords must have at most %d elements", MaxKeywords)
+		return nil, errcode.TooManyKeywords.Errorf("keywords must have at most %d elements", MaxKeywords)
 	}
 	keywords := []string{}
 	for _, keyword := range list {
 		keyword = strings.ToLower(strings.TrimSpace(keyword))
 		length := utf8.RuneCountInString(keyword)
 		if length < 2 || length > MaxKeywordLength || strings.ContainsFunc(keyword, unicode.IsControl) {
-			return nil, fmt.Errorf("a keyword must have 2 to %d printable characters", MaxKeywordLength)
+			return nil, errcode.KeywordInvalid.Errorf("a keyword must have 2 to %d printable characters", MaxKeywordLength)
 		}
 		if !slices.Contains(keywords, keyword) {
 			keywords = append(keywords, keyword)
@@ -176,11 +176,11 @@ func (q QuietHours) validate() error {
 	}
 	for _, clock := range []string{q.Start, q.End} {
 		if _, err := time.Parse(clockLayout, clock); err != nil || len(clock) != len(clockLayout) || q.Start == q.End {
-			return errors.New("quiet hours need different start and end times, such as 22:00 and 07:00")
+			return errcode.QuietHoursInvalid.Errorf("quiet hours need different start and end times, such as 22:00 and 07:00")
 		}
 	}
 	if _, err := time.LoadLocation(q.TimeZone); err != nil || q.TimeZone == "" || q.TimeZone == "Local" {
-		return errors.New("the time zone must be an IANA name, such as Europe/Berlin")
+		return errcode.TimeZoneUnknown.Errorf("the time zone must be an IANA name, such as Europe/Berlin")
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"regexp"
 	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 )
 
 // Operations on the commits that pushes have dropped. The caller must be allowed to push, and an API token also needs
@@ -72,7 +74,7 @@ func (r RecoverRequest) Validate() error {
 	case !commitPrefix.MatchString(r.Commit):
 		return errors.New("commit must be 7 to 40 lowercase hex digits of a commit's ID")
 	case !branchName.MatchString(r.Branch):
-		return errors.New("branch must be a branch name of up to 245 characters, without spaces")
+		return errcode.BranchInvalid.Errorf("branch must be a branch name of up to 245 characters, without spaces")
 	}
 	return nil
 }

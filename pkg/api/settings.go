@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/url"
 	"reflect"
@@ -13,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -232,14 +232,14 @@ func (s *Settings) Validate() error {
 
 func maxText(name string, text *string, maxBytes int) error {
 	if text != nil && (len(*text) > maxBytes || strings.ContainsRune(*text, 0) || !utf8.ValidString(*text)) {
-		return fmt.Errorf("%s must be text of at most %d bytes", name, maxBytes)
+		return errcode.TextTooLong.Errorf("%s must be text of at most %d bytes", name, maxBytes)
 	}
 	return nil
 }
 
 func upTo(name string, n *int, maximum int) error {
 	if n != nil && (*n < 0 || *n > maximum) {
-		return fmt.Errorf("%s must be from 0 to %d", name, maximum)
+		return errcode.NumberTooLarge.Errorf("%s must be from 0 to %d", name, maximum)
 	}
 	return nil
 }
@@ -259,7 +259,7 @@ func oneOf[T ~string](name string, value *T, allowed ...T) error {
 func checkDefaultChannels(ids *[]string) error {
 	invalid := func(id string) bool { return !nostr.ValidChannelID(id) }
 	if ids != nil && (len(*ids) > MaxDefaultChannels || slices.ContainsFunc(*ids, invalid)) {
-		return fmt.Errorf("default_channels must have at most %d channel IDs", MaxDefaultChannels)
+		return errcode.TooManyItems.Errorf("default_channels must have at most %d channel IDs", MaxDefaultChannels)
 	}
 	return nil
 }
@@ -268,7 +268,7 @@ func checkIcon(icon *string) error {
 	if icon == nil || *icon == "" || isIcon(*icon) {
 		return nil
 	}
-	return errors.New("icon must be an http or https URL, or an image as a data URL")
+	return errcode.IconInvalid.Errorf("icon must be an http or https URL, or an image as a data URL")
 }
 
 func isIcon(icon string) bool {

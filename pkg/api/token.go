@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -117,20 +118,21 @@ func (r *TokenRequest) Validate() error {
 	}
 	switch {
 	case r.TTLSeconds < 0 || r.TTLSeconds > int64(MaxTokenTTL/time.Second):
-		return fmt.Errorf("lifetime must be between 1 second and %d days", MaxTokenTTL/(24*time.Hour))
+		return errcode.LifetimeTooLong.Errorf("lifetime must be between 1 second and %d days", MaxTokenTTL/(24*time.Hour))
 	case len(r.Scopes) == 0:
-		return errors.New("at least one scope is required")
+		return errcode.ScopesEmpty.Errorf("at least one scope is required")
 	case r.Channels != nil && len(r.Channels) == 0:
 		return errors.New("channels must not be empty; omit it to allow all channels")
 	case len(r.Channels) > MaxTokenChannels:
-		return fmt.Errorf("too many channels (maximum %d)", MaxTokenChannels)
+		return errcode.TooManyItems.Errorf("too many channels (maximum %d)", MaxTokenChannels)
 	}
 	for _, scope := range r.Scopes {
 		if !slices.Contains(allScopes, scope) {
 			return fmt.Errorf("unknown scope %q; use one of %s", scope, strings.Join(allScopes, ", "))
 		}
 		if r.LimitsChannels() && !slices.Contains(channelScopes, scope) {
-			return fmt.Errorf("scope %s cannot be limited to channels; create a separate token for it", scope)
+			return errcode.ScopeNotPerChannel.Errorf(
+				"scope %s cannot be limited to channels; create a separate token for it", scope)
 		}
 	}
 	for _, id := range r.Channels {
@@ -145,7 +147,7 @@ func (r *TokenRequest) Validate() error {
 func CheckTokenName(name string) error {
 	if name == "" || len(name) > MaxTokenNameBytes || !utf8.ValidString(name) ||
 		strings.ContainsFunc(name, unicode.IsControl) {
-		return fmt.Errorf("name must have 1 to %d bytes and no control characters", MaxTokenNameBytes)
+		return errcode.NameInvalid.Errorf("name must have 1 to %d bytes and no control characters", MaxTokenNameBytes)
 	}
 	return nil
 }

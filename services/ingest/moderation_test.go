@@ -149,7 +149,7 @@ func TestManage_RejectsInvalidRequests(t *testing.T) {
 		{"changerelayminpow", []any{65}, "from 0 to 64"},
 	} {
 		_, err := manage(t, owner, c.method, c.params...)
-		requireCode(t, errcode.Invalid, err, c.method)
+		require.Equal(t, fault.Invalid, fault.ReasonOf(err), c.method)
 		require.ErrorContains(t, err, c.want, c.method)
 	}
 	_, err := manage(t, r.as(community, "bob"), "changerelayname", "x")

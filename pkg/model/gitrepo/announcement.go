@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
@@ -54,15 +55,16 @@ func ParseAnnouncement(ev *nostr.Event) (Announcement, error) {
 	}
 	switch {
 	case !ValidName(a.Name):
-		return a, errors.New(`a repository name has 1 to 64 letters, digits, dots, dashes or underscores, ` +
-			`and must not start with a dot, contain ".." or end in ".git"`)
+		return a, errcode.RepositoryNameInvalid.Errorf(
+			`a repository name has 1 to 64 letters, digits, dots, dashes or underscores, ` +
+				`and must not start with a dot, contain ".." or end in ".git"`)
 	case ev.Tags.Count(kind.RepositoryChannelTag) != 1 || !nostr.ValidChannelID(a.Channel):
 		return a, errors.New("a hosted repository needs one " + kind.RepositoryChannelTag + " tag with a channel ID")
 	case len(a.DefaultBranch) > MaxRefLength,
 		strings.ContainsFunc(a.DefaultBranch, func(r rune) bool { return r <= ' ' }):
-		return a, errors.New(DefaultBranchTag + " must be a branch name")
+		return a, errcode.BranchInvalid.Errorf(DefaultBranchTag + " must be a branch name")
 	case ev.Tags.Count(ProtectTag) > maxRules:
-		return a, fmt.Errorf("a repository can have at most %d protection rules", maxRules)
+		return a, errcode.TooManyItems.Errorf("a repository can have at most %d protection rules", maxRules)
 	}
 	for tag := range ev.Tags.All(ProtectTag) {
 		rule, err := parseRule(tag[1:])

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 )
 
 // Role is a user's role in a repository's channel.
@@ -49,7 +51,8 @@ func parseRule(values []string) (Rule, error) {
 	}
 	rule := Rule{Pattern: values[0]}
 	if len(rule.Pattern) > MaxRefLength || !refPattern.MatchString(rule.Pattern) {
-		return rule, errors.New("the pattern must look like refs/heads/main, refs/tags/* or refs/heads/release/**")
+		return rule, errcode.BranchInvalid.Errorf(
+			"the pattern must look like refs/heads/main, refs/tags/* or refs/heads/release/**")
 	}
 	for _, value := range values[1:] {
 		switch value {

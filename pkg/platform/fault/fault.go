@@ -40,9 +40,9 @@ func New(reason Reason, publicMsg string) *Error {
 	return &Error{Reason: reason, Message: publicMsg}
 }
 
-// Wrap is like New but records a cause for logging and errors.Is.
+// Wrap is like New but records a cause for logging and errors.Is. It keeps a code from [errcode.Code.Errorf].
 func Wrap(reason Reason, publicMsg string, cause error) *Error {
-	return &Error{Reason: reason, Message: publicMsg, Cause: cause}
+	return &Error{Reason: reason, Code: errcode.Of(cause), Message: publicMsg, Cause: cause}
 }
 
 // Internal wraps err as an internal error with a message such as "internal (ref 1a2b3c4d)". The

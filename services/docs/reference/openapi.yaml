@@ -3955,6 +3955,69 @@ components:
         - agent_owner_required
         - approver_required
         - successor_required
+        - name_required
+        - name_invalid
+        - text_too_long
+        - number_too_large
+        - too_many_items
+        - lifetime_too_long
+        - quota_reached
+        - huddle_limit
+        - huddle_ended
+        - channel_name_taken
+        - channel_name_archived
+        - name_taken
+        - name_managed
+        - handle_invalid
+        - icon_invalid
+        - network_invalid
+        - scopes_empty
+        - scope_not_per_channel
+        - default_channel_invalid
+        - email_invalid
+        - email_disabled
+        - email_managed
+        - email_limit
+        - code_wrong
+        - code_expired
+        - quiet_hours_invalid
+        - time_zone_unknown
+        - too_many_keywords
+        - keyword_invalid
+        - too_many_levels
+        - pause_too_long
+        - not_for_guests
+        - target_not_person
+        - agent_role_too_high
+        - agents_disabled
+        - escrow_disabled
+        - owner_cannot_leave
+        - records_kept
+        - key_export_disabled
+        - target_outranks
+        - target_deactivated
+        - target_offboarded
+        - key_replaced
+        - key_in_use
+        - recovery_code_invalid
+        - second_admin_required
+        - takeover_disabled
+        - account_not_admitted
+        - account_deactivated
+        - other_account
+        - sign_in_expired
+        - issuer_unusable
+        - domain_invalid
+        - command_taken
+        - workflow_disabled
+        - workflow_owner_required
+        - secret_invalid
+        - origin_invalid
+        - already_decided
+        - self_approval
+        - repository_name_invalid
+        - repository_name_taken
+        - branch_invalid
       description: |-
         Code identifies a kind of error. A released code keeps its meaning and its HTTP status.
 
@@ -4040,6 +4103,69 @@ components:
         - `agent_owner_required` means that the agent lets only its owner add it to channels.
         - `approver_required` means that the author is not one of the request's approvers.
         - `successor_required` means that the transfer must name the new key.
+        - `name_required` means that the name is empty.
+        - `name_invalid` means that the name is empty or too long, or has characters that are not allowed.
+        - `text_too_long` means that a text exceeds its limit, which the message gives in bytes.
+        - `number_too_large` means that a number is out of its range, whose upper end the message gives.
+        - `too_many_items` means that a list exceeds its limit, which the message gives.
+        - `lifetime_too_long` means that the lifetime exceeds the limit, which the message gives in days.
+        - `quota_reached` means that the caller or the channel has too many of something. The message gives the limit.
+        - `huddle_limit` means that the community or the caller has too many huddles in progress.
+        - `huddle_ended` means that the huddle is not in progress.
+        - `channel_name_taken` means that another channel has the name.
+        - `channel_name_archived` means that an archived channel has the name.
+        - `name_taken` means that one of the caller's agents, or a member, has the name.
+        - `name_managed` means that the community takes people's names from company sign-in.
+        - `handle_invalid` means that a group's handle is empty, too long or reserved, or has characters that are not allowed.
+        - `icon_invalid` means that the icon is neither a web address nor a small image.
+        - `network_invalid` means that the text is not an IP address or a network that can be blocked.
+        - `scopes_empty` means that a token has no scope.
+        - `scope_not_per_channel` means that one of a token's scopes cannot be limited to channels.
+        - `default_channel_invalid` means that a default channel is not one that any member can join.
+        - `email_invalid` means that the text is not an email address.
+        - `email_disabled` means that the relay does not send email.
+        - `email_managed` means that the community sends email only to the address of a company account.
+        - `email_limit` means that too many verification emails were sent today.
+        - `code_wrong` means that the verification code is wrong.
+        - `code_expired` means that the verification code has expired or was tried too often.
+        - `quiet_hours_invalid` means that the quiet hours lack a start or an end, or both are equal.
+        - `time_zone_unknown` means that the time zone is not an IANA name.
+        - `too_many_keywords` means that there are more keywords than the limit, which the message gives.
+        - `keyword_invalid` means that a keyword is too short or too long. The message ends with the limit.
+        - `too_many_levels` means that too many channels have their own notification level. The message gives the limit.
+        - `pause_too_long` means that notifications would be paused for more than a year.
+        - `not_for_guests` means that a guest may not do this.
+        - `target_not_person` means that the target is an agent, or is not a member of the community.
+        - `agent_role_too_high` means that an agent would have a higher role than its owner.
+        - `agents_disabled` means that the community does not admit agents.
+        - `escrow_disabled` means that the relay cannot hold keys, which company sign-in, hosted agents and bots need.
+        - `owner_cannot_leave` means that an owner of the community cannot leave it or delete their account.
+        - `records_kept` means that a legal hold or the community's settings forbid erasing this.
+        - `key_export_disabled` means that the community does not let people export the keys that it holds.
+        - `target_outranks` means that the target's role is not below the caller's.
+        - `target_deactivated` means that the target's company account is deactivated at the provider.
+        - `target_offboarded` means that the relay's operator has offboarded the target.
+        - `key_replaced` means that the key was already replaced.
+        - `key_in_use` means that the new key is already in use in the community.
+        - `recovery_code_invalid` means that the recovery code is too old, or was made for another community.
+        - `second_admin_required` means that the community lacks two admins who may approve a transfer.
+        - `takeover_disabled` means that the operator has not allowed takeovers.
+        - `account_not_admitted` means that the account is not in a group or a domain that may use the community.
+        - `account_deactivated` means that the caller's company account is deactivated.
+        - `other_account` means that the person signed in with an account that is not their key's.
+        - `sign_in_expired` means that a sign-in or its test has expired, or began elsewhere or under other settings.
+        - `issuer_unusable` means that the relay cannot reach the issuer, or finds no OpenID Connect provider there.
+        - `domain_invalid` means that a domain is not a plain name.
+        - `command_taken` means that another workflow of the channel has the command. The message quotes that workflow's name.
+        - `workflow_disabled` means that the workflow is disabled.
+        - `workflow_owner_required` means that only the workflow's owner may do this.
+        - `secret_invalid` means that a secret's name or value is malformed.
+        - `origin_invalid` means that a secret's origin is not a scheme, a host and a port.
+        - `already_decided` means that the request was already decided, or has ended.
+        - `self_approval` means that the person who started a run may not approve it.
+        - `repository_name_invalid` means that the repository's name is malformed.
+        - `repository_name_taken` means that another repository, which may be deleted or unlisted, has the name.
+        - `branch_invalid` means that the text is not a branch name, or a pattern of branches or tags.
     Command:
       properties:
         name: {type: string, description: name has no slash.}

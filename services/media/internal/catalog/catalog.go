@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -28,7 +29,8 @@ import (
 // ErrNotFound is returned alike for blobs that are missing, deleted, hidden or in another community.
 var ErrNotFound = fault.New(fault.NotFound, "")
 
-var errHeld = fault.New(fault.Restricted, "the community is under a legal hold, so attached files cannot be deleted")
+var errHeld = fault.New(fault.Restricted, "the community is under a legal hold, so attached files cannot be deleted").
+	WithCode(errcode.RecordsKept)
 
 var hashPattern = regexp.MustCompile(`([0-9a-f]{16})[0-9a-f]{48}`)
 

@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -183,7 +184,7 @@ func (r *Repository) CheckWrite() error {
 	case r.timedOut:
 		return errTimedOut
 	case r.archived:
-		return fault.New(fault.Restricted, "channel is archived (read-only)")
+		return fault.New(fault.Restricted, "channel is archived (read-only)").WithCode(errcode.ChannelArchived)
 	case !r.role.AtLeast(gitrepo.Member):
 		return fault.New(fault.Restricted, "push denied: guests have read-only access")
 	}

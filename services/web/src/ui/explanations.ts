@@ -4,49 +4,63 @@
 import { shownLanguage, t } from "../i18n";
 import { sourceLanguage } from "../i18n/language";
 import type { Code } from "../relay/schema";
+import { mistakes } from "./mistakes";
+import { withReason } from "./reason";
 
 /** Returns the sentences for the codes that have many causes. The relay's message says which one it is. */
 function summaries() {
   const invalid = t("The relay did not accept this.");
   const forbidden = t("You are not allowed to do this.");
   const conflict = t("This is not possible in the current state.");
-  const file = t("The relay cannot use this file.");
   return {
     invalid,
     unsupported: invalid,
-    incomplete: t("This took too long to finish."),
     unauthorized: forbidden,
     forbidden,
     blocked: forbidden,
+    conflict,
+  } satisfies Partial<Record<Code, string>>;
+}
+
+/** Returns the sentences that suffice by themselves. In English, the relay's message has more detail. */
+function outlines(limit: number) {
+  const forbidden = t("You are not allowed to do this.");
+  const operator = t("Only the relay's operator can do this.");
+  const hostTaken = t("This hostname is in use, or is still reserved for a deleted community.");
+  const changed = t("This was changed elsewhere in the meantime. Reload the page and try again.");
+  const file = t("The relay cannot use this file.");
+  return {
+    incomplete: t("This took too long to finish."),
     scope_required: forbidden,
     approval_required: forbidden,
     key_not_held: forbidden,
-    operator_required: t("Only the relay's operator can do this."),
-    declared: t("Only the relay's operator can do this."),
+    operator_required: operator,
+    declared: operator,
     not_found: t("This does not exist, or you cannot see it."),
-    already_exists: t("This already exists."),
-    conflict,
-    host_taken: conflict,
-    host_retired: conflict,
-    not_archived: conflict,
-    moved: conflict,
-    deletion_conflict: conflict,
-    no_members: conflict,
-    sign_in_enforced: conflict,
-    accounts_stranded: conflict,
-    owner_conflict: conflict,
-    limit_reached: t("A limit has been reached."),
+    already_exists: t("This name is already in use. Choose another."),
+    host_taken: hostTaken,
+    host_retired: hostTaken,
+    not_archived: t("Archive the community first."),
+    moved: t("This community has moved to another installation."),
+    deletion_conflict: changed,
+    owner_conflict: changed,
+    no_members: t("Closing the community would lock everyone out. Add a member first."),
+    sign_in_enforced: t("The community must stay closed while it requires company sign-in."),
+    accounts_stranded: t("People's accounts would be left at the old provider. Move them first."),
+    limit_reached: limit ? t("The limit is {limit, number}.", { limit }) : t("A limit has been reached."),
     too_large: t("This is too large."),
-    unsupported_type: file,
     unprocessable: file,
-    metadata_not_removed: file,
     origin_failed: file,
     unavailable: t("The relay is not available right now. Try again in a moment."),
   } satisfies Partial<Record<Code, string>>;
 }
 
+type Worded = keyof (ReturnType<typeof summaries> &
+  ReturnType<typeof outlines> &
+  ReturnType<typeof mistakes>);
+
 /** Returns the sentences for all other codes. They replace the relay's message. */
-function explanations(): Record<Exclude<Code, keyof ReturnType<typeof summaries>>, string> {
+function explanations(): Record<Exclude<Code, Worded>, string> {
   const termsChanged = t("The terms have changed. Reload the page to read them.");
   const outdated = t("The relay did not understand the request. Reload the page and try again.");
   const earlierKey = t("You already have a key here. Sign in with it.");
@@ -55,6 +69,10 @@ function explanations(): Record<Exclude<Code, keyof ReturnType<typeof summaries>
     timeout: t("The relay did not answer in time. Check whether it worked before you try again."),
     rate_limited: t("You are doing this too often. Wait a moment, and try again."),
     upload_too_slow: t("The upload was too slow. Check your connection, and try again."),
+    unsupported_type: t("Files of this type cannot be used here."),
+    metadata_not_removed: t(
+      "The relay cannot remove the location from this file. Convert it to JPEG or MP4 first.",
+    ),
     unknown_parameter: outdated,
     unknown_route: outdated,
     method_not_allowed: outdated,
@@ -130,12 +148,24 @@ const fieldName = /"[^"]*"|(?<![^\s(])[a-z]+(?:_[a-z]+)+(?=[,;:)]?(?:\s|$))/g;
 /** Matches a message about the form of a request or an event, which only a client's author can act on. */
 const protocolText = /; send an? |\b[a-z] tags?\b|\bkind \d|^[a-z_]*$/;
 
+const sentence = (sentences: Partial<Record<Code, string>>, code: Code) => sentences[code];
+
 /** Words an error of the relay. message is the relay's, without a prefix. */
 export function explain(code: Code, message: string): string {
-  const explanation = (explanations() as Partial<Record<Code, string>>)[code];
+  const limit = Number(
+    message
+      .replace(/\(got \d+\)/, "")
+      .match(/\d+/g)
+      ?.at(-1) ?? 0,
+  );
+  const quoted = /"(.*)"/.exec(message)?.[1]?.replace(/\\(["\\])/g, "$1") ?? "";
+  const explanation = sentence(mistakes(limit, quoted), code) ?? sentence(explanations(), code);
   // An operator finds the cause of an internal error in the log by its reference.
   const reference = code === "internal" && /\(ref (\w+)\)/.exec(message)?.[1];
   if (explanation) return reference ? `${explanation} (${reference})` : explanation;
+
+  const outline = sentence(outlines(/\(maximum \d+\)/.test(message) ? limit : 0), code);
+  if (outline && (shownLanguage() !== sourceLanguage || protocolText.test(message))) return outline;
 
   const labels = fieldLabels();
   const label =
@@ -146,13 +176,11 @@ export function explain(code: Code, message: string): string {
       .find(Boolean);
   const summary = label
     ? t("Check the field “{label}”.", { label })
-    : ((summaries() as Partial<Record<Code, string>>)[code] ?? summaries().invalid);
+    : (sentence(summaries(), code) ?? summaries().invalid);
   if (protocolText.test(message)) return summary;
   const reason = message.replace(fieldName, (name) => {
     if (name.startsWith('"')) return name;
     return labels[name] ? `“${labels[name]}”` : name.replaceAll("_", " ");
   });
-  return shownLanguage() === sourceLanguage
-    ? reason
-    : t("{summary} The relay's reason, in English: {reason}", { summary, reason });
+  return withReason(summary, reason);
 }

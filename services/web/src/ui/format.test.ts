@@ -30,6 +30,16 @@ for (const [code, message, shown] of [
     "owner_conflict: the community has a different owner",
     "The community has a different owner",
   ],
+  [
+    "text_too_long",
+    "content exceeds 4096 bytes (got 5000)",
+    "A text is too long. Shorten it to 4,096 bytes.",
+  ],
+  [
+    "command_taken",
+    'the workflow "Ship \\"it\\"" already has the command /ship',
+    'The workflow “Ship "it"” already has this command.',
+  ],
   ["not_found", "", "This does not exist, or you cannot see it."],
   ["forbidden", "some_code", "You are not allowed to do this."],
   ["internal", "error: internal (ref 1a2b3c4d)", "Something went wrong on the relay. Try again. (1a2b3c4d)"],

@@ -65,7 +65,8 @@ ON CONFLICT (definition, name) DO UPDATE SET origin = excluded.origin, value = e
 var sqlDeleteSecret = stmt.Exec2[uuid.UUID, string](`
 DELETE FROM workflow.secrets WHERE definition = $1 AND name = $2`)
 
-var errSecretsOwner = fault.New(fault.Restricted, "only the workflow's owner may change its secrets")
+var errSecretsOwner = fault.New(fault.Restricted, "only the workflow's owner may change its secrets").
+	WithCode(errcode.WorkflowOwnerRequired)
 
 // SetSecret creates or replaces a secret. It requires the workflow's owner, who must be able to
 // call webhooks in the channel.
@@ -77,18 +78,20 @@ func (h *History) SetSecret(ctx context.Context, name string, secret api.SecretV
 		return fault.New(fault.Restricted, "secrets require the owner or admin role in the channel").
 			WithCode(errcode.ChannelAdminRequired)
 	case secret.Value == "" || len(secret.Value) > workflow.MaxSecretSize:
-		return fault.New(fault.Invalid, fmt.Sprintf("a secret must have 1 to %d bytes", workflow.MaxSecretSize))
+		return fault.New(fault.Invalid, fmt.Sprintf("a secret must have 1 to %d bytes", workflow.MaxSecretSize)).
+			WithCode(errcode.SecretInvalid)
 	}
 	if err := workflow.CheckSecretName(name); err != nil {
-		return fault.New(fault.Invalid, err.Error())
+		return fault.New(fault.Invalid, err.Error()).WithCode(errcode.SecretInvalid)
 	}
 	site, err := workflow.Origin(secret.Origin)
 	if err != nil {
-		return fault.New(fault.Invalid, err.Error())
+		return fault.New(fault.Invalid, err.Error()).WithCode(errcode.OriginInvalid)
 	}
 	// A path would suggest a narrower limit than the one that applies.
 	if _, rest, _ := strings.Cut(secret.Origin, "://"); strings.ContainsAny(strings.TrimSuffix(rest, "/"), "/?#@") {
-		return fault.New(fault.Invalid, "the origin must have only a scheme, a host and a port")
+		return fault.New(fault.Invalid, "the origin must have only a scheme, a host and a port").
+			WithCode(errcode.OriginInvalid)
 	}
 	return h.change(ctx, "workflow.secret_set", func(tx pgx.Tx) error {
 		if _, err := sqlLockDefinition(h.key, h.user).Exec(ctx, tx); err != nil {

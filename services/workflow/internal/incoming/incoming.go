@@ -162,7 +162,8 @@ func (s *Service) Create(
 	name := strings.TrimSpace(req.Name)
 	if !isLabel(name) {
 		return none, fault.New(fault.Invalid,
-			fmt.Sprintf("the name must have 1 to %d printable characters", api.MaxWebhookNameLength))
+			fmt.Sprintf("the name must have 1 to %d printable characters", api.MaxWebhookNameLength)).
+			WithCode(errcode.NameInvalid)
 	}
 	if !isLabel(req.Channel) {
 		return none, errNoChannel

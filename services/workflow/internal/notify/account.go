@@ -188,7 +188,7 @@ func (s *Service) SetPreferences(ctx context.Context, caller httpapi.Caller, cha
 			return err
 		}
 		if err := p.Apply(change, time.Now()); err != nil {
-			return fault.New(fault.Invalid, err.Error())
+			return fault.Wrap(fault.Invalid, err.Error(), err)
 		}
 		watched := []string{}
 		for channel, level := range p.Channels {

@@ -17,6 +17,7 @@ import (
 	"github.com/riverqueue/river"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -157,9 +158,11 @@ func (s *Service) SetAddress(ctx context.Context, caller httpapi.Caller, req api
 	case !caller.Owner.IsZero():
 		return errAgent
 	case s.mailer == nil:
-		return fault.New(fault.Restricted, "this relay does not send email; ask its operator to set --workflow.smtp-url")
+		return fault.New(fault.Restricted, "this relay does not send email; ask its operator to set --workflow.smtp-url").
+			WithCode(errcode.EmailDisabled)
 	case len(address) > maxAddressSize || !validAddress.MatchString(address):
-		return fault.New(fault.Invalid, "the address must have the form name@example.com, in ASCII")
+		return fault.New(fault.Invalid, "the address must have the form name@example.com, in ASCII").
+			WithCode(errcode.EmailInvalid)
 	}
 	if err := s.checkAllowed(ctx, caller, address); err != nil {
 		return err
@@ -183,7 +186,8 @@ func (s *Service) checkAllowed(ctx context.Context, caller httpapi.Caller, addre
 	args := isForbiddenArgs{Community: caller.Community, PubKey: caller.PubKey, Address: address}
 	err := sqlIsForbidden(args).Scan(ctx, s.db, &forbidden)
 	if err == nil && forbidden {
-		return fault.New(fault.Restricted, "this community sends email only to the address of your company account")
+		return fault.New(fault.Restricted, "this community sends email only to the address of your company account").
+			WithCode(errcode.EmailManaged)
 	}
 	return err
 }
@@ -219,7 +223,7 @@ func (s *Service) createCode(ctx context.Context, tx pgx.Tx, caller httpapi.Call
 		return err
 	}
 	if tag.RowsAffected() == 0 {
-		return fault.New(fault.Restricted, "too many verification emails; try again tomorrow")
+		return fault.New(fault.Restricted, "too many verification emails; try again tomorrow").WithCode(errcode.EmailLimit)
 	}
 	_, err = s.jobs.InsertTx(ctx, tx, job, &river.InsertOpts{Queue: Queue, Priority: directPriority})
 	return err
@@ -246,11 +250,12 @@ func (s *Service) VerifyAddress(ctx context.Context, caller httpapi.Caller, req 
 	row, err := sqlTryCode(args).One(ctx, s.db)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
-		return fault.New(fault.Invalid, "the code has expired or was tried too often; ask for a new one")
+		return fault.New(fault.Invalid, "the code has expired or was tried too often; ask for a new one").
+			WithCode(errcode.CodeExpired)
 	case err != nil:
 		return err
 	case subtle.ConstantTimeCompare([]byte(row.Code), []byte(strings.TrimSpace(req.Code))) != 1:
-		return fault.New(fault.Invalid, "the code is wrong")
+		return fault.New(fault.Invalid, "the code is wrong").WithCode(errcode.CodeWrong)
 	}
 	if err := s.checkAllowed(ctx, caller, row.Address); err != nil {
 		return err

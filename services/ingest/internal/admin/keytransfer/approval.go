@@ -120,7 +120,7 @@ FROM ingest.communities WHERE id = $1`)
 
 // NeedsOperator rejects the transfer of an owner who has no second moderator.
 var NeedsOperator = policy.Restricted("a transfer needs two moderators who have had their role for 7 days; " +
-	"without them, ask the relay's operator to set allow_lone_transfer")
+	"without them, ask the relay's operator to set allow_lone_transfer").WithCode(errcode.SecondAdminRequired)
 
 // Pending is the OK response for a request that was recorded, and waits for another moderator.
 var Pending = policy.Response(map[string]any{"pending": true})
@@ -175,7 +175,8 @@ func (s *Store) approve(ctx context.Context, tx *txn.Tx, r *request) ([]nostr.Pu
 	case !allowed:
 		return nil, Outranked, nil
 	case takeover && !areTwoPeople(all):
-		return nil, policy.Restricted("a takeover needs two moderators who have had their role for 7 days"), nil
+		return nil, policy.Restricted("a takeover needs two moderators who have had their role for 7 days").
+			WithCode(errcode.SecondAdminRequired), nil
 	case areTwoPeople(approving) && (!takeover || slices.Contains(approvers, r.successor)):
 		return approvers, policy.Verdict{}, nil
 	case !areTwoPeople(all) && slices.ContainsFunc(approving, func(m moderator) bool { return m.Owner }):

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
@@ -27,7 +28,8 @@ func (s *Store) takeOver(ctx context.Context, tx *txn.Tx, r *request, old keySta
 	case err != nil:
 		return policy.Verdict{}, err
 	case !allowed:
-		return policy.Restricted("takeovers are off; only the relay's operator can set allow_takeover"), nil
+		return policy.Restricted("takeovers are off; only the relay's operator can set allow_takeover").
+			WithCode(errcode.TakeoverDisabled), nil
 	case old.Imported, old.ReplacedBy != nil:
 		return policy.Invalid("a replaced key or an imported author cannot be taken over"), nil
 	case !reader.Role.Moderates(), reader.Agent:

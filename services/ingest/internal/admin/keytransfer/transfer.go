@@ -57,14 +57,18 @@ SELECT coalesce((SELECT community_id = $1 FROM ingest.community_hosts
 // Rejections of a transfer.
 var (
 	// Outranked rejects a transfer from or to a key whose role is not lower than the actor's.
-	Outranked = policy.Restricted("you can transfer access only between keys with a lower role than yours")
+	Outranked = policy.Restricted("you can transfer access only between keys with a lower role than yours").
+			WithCode(errcode.TargetOutranks)
 	// AlreadyReplaced rejects a second transfer from one key.
-	AlreadyReplaced = policy.Invalid("the key was already replaced; replace its successor instead")
+	AlreadyReplaced = policy.Invalid("the key was already replaced; replace its successor instead").
+			WithCode(errcode.KeyReplaced)
 	// SuccessorInUse rejects replacing a key with one that is not fresh.
-	SuccessorInUse = policy.Invalid("the new key is already in use in this community; the person must create another")
+	SuccessorInUse = policy.Invalid("the new key is already in use in this community; the person must create another").
+			WithCode(errcode.KeyInUse)
 	// NoConsent rejects replacing a key with one that has not agreed to it.
 	NoConsent = policy.Invalid(
-		"the request needs a recovery code that the new key has made for this community in the last 7 days")
+		"the request needs a recovery code that the new key has made for this community in the last 7 days").
+		WithCode(errcode.RecoveryCodeInvalid)
 	// SuccessorRequired rejects a transfer that names no new key, if the relay cannot keep one.
 	SuccessorRequired = policy.Invalid("name the new key with its recovery code: this person cannot get one " +
 		"through company sign-in").

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -113,7 +114,8 @@ func parseTimeout(ve *policy.ValidatedEvent) (*Sanction, policy.Verdict) {
 func parseReason(ve *policy.ValidatedEvent) (string, policy.Verdict) {
 	reason, _ := ve.Event.Tags.First("reason")
 	if len(reason) > api.MaxReasonBytes || strings.ContainsRune(reason, 0) {
-		return "", policy.Invalid(fmt.Sprintf("reason must be text of at most %d bytes", api.MaxReasonBytes))
+		return "", policy.Invalid(fmt.Sprintf("reason must be text of at most %d bytes", api.MaxReasonBytes)).
+			WithCode(errcode.TextTooLong)
 	}
 	return reason, policy.Verdict{}
 }
@@ -123,7 +125,7 @@ func parseTimeoutEnd(ve *policy.ValidatedEvent) (int64, policy.Verdict) {
 	case ve.ExpiresAt == 0:
 		return 0, policy.Invalid("missing expiration tag")
 	case ve.ExpiresAt > ve.Event.CreatedAt+int64(maxTimeout/time.Second):
-		return 0, policy.Invalid("a timeout lasts at most 365 days")
+		return 0, policy.Invalid("a timeout lasts at most 365 days").WithCode(errcode.LifetimeTooLong)
 	}
 	return ve.ExpiresAt, policy.Verdict{}
 }

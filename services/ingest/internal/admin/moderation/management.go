@@ -61,7 +61,8 @@ var ErrTooManyNetworks = fault.New(fault.Restricted, fmt.Sprintf("at most %d net
 
 // errWideNetwork keeps a moderator from blocking every address from which a declared owner could sign in.
 var errWideNetwork = fault.New(fault.Restricted,
-	"a community with declared owners can block networks of up to /16, or /32 in IPv6; block a wider one at your proxy")
+	"a community with declared owners can block networks of up to /16, or /32 in IPv6; block a wider one at your proxy").
+	WithCode(errcode.NetworkInvalid)
 
 func isWide(network netip.Prefix) bool {
 	if network.Addr().Is4() {

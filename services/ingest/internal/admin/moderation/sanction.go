@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -117,15 +118,17 @@ var (
 	// ModeratorsOnly rejects an actor who is not an owner or admin.
 	ModeratorsOnly = policy.Restricted("moderator access required")
 	// OwnerProtected rejects a sanction against an owner.
-	OwnerProtected = policy.Restricted("an owner cannot be removed, banned or timed out")
+	OwnerProtected = policy.Restricted("an owner cannot be removed, banned or timed out").
+			WithCode(errcode.TargetOutranks)
 	// AdminProtected rejects an admin's sanction against an admin.
-	AdminProtected = policy.Restricted("only an owner can remove, ban or time out an admin")
+	AdminProtected = policy.Restricted("only an owner can remove, ban or time out an admin").
+			WithCode(errcode.TargetOutranks)
 	// Deactivated rejects lifting the ban of a person whom the provider has deactivated.
 	Deactivated = policy.Restricted("this person's company account is deactivated; reactivate it at the provider, " +
-		"or ask the relay's operator to run: apiary community reinstate")
+		"or ask the relay's operator to run: apiary community reinstate").WithCode(errcode.TargetDeactivated)
 	// OperatorsBan rejects a moderator who lifts a ban that the operator has imposed.
 	OperatorsBan = policy.Restricted("the relay's operator has offboarded this person, and can let them return " +
-		"with: apiary community reinstate")
+		"with: apiary community reinstate").WithCode(errcode.TargetOffboarded)
 	// RelayProtected rejects a ban or timeout of the relay's key, which would silence every workflow and
 	// incoming webhook in the community.
 	RelayProtected = policy.Restricted(

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
@@ -150,7 +151,8 @@ func (p *params) network() netip.Prefix {
 // parseNetwork parses an IP address or CIDR prefix into canonical form: masked, with IPv4-mapped
 // addresses converted to IPv4. It rejects /0, which would lock out the moderators too.
 func parseNetwork(text string) (netip.Prefix, error) {
-	malformed := fault.New(fault.Invalid, "the parameter must be an IP address or network, such as 2001:db8::/32")
+	malformed := fault.New(fault.Invalid, "the parameter must be an IP address or network, such as 2001:db8::/32").
+		WithCode(errcode.NetworkInvalid)
 	network, err := netip.ParsePrefix(text)
 	if err != nil {
 		addr, err := netip.ParseAddr(text)
@@ -166,7 +168,7 @@ func parseNetwork(text string) (netip.Prefix, error) {
 		network = netip.PrefixFrom(addr.Unmap(), network.Bits()-96)
 	}
 	if network.Bits() == 0 {
-		return netip.Prefix{}, fault.New(fault.Invalid, "ip must not be a /0 network")
+		return netip.Prefix{}, fault.New(fault.Invalid, "ip must not be a /0 network").WithCode(errcode.NetworkInvalid)
 	}
 	return network.Masked(), nil
 }

@@ -78,11 +78,13 @@ FROM (
 
 var (
 	errHeld = fault.New(fault.Restricted,
-		"the community is under a legal hold, so nobody can be erased until the operator turns legal_hold off")
+		"the community is under a legal hold, so nobody can be erased until the operator turns legal_hold off").
+		WithCode(errcode.RecordsKept)
 	errKeepsRecords = fault.New(fault.Restricted,
-		"this community keeps its records, so only the relay's operator can erase you")
+		"this community keeps its records, so only the relay's operator can erase you").WithCode(errcode.RecordsKept)
 	errOwner = fault.New(fault.Restricted,
-		"an owner cannot delete their account; ask the relay's operator to transfer the ownership first")
+		"an owner cannot delete their account; ask the relay's operator to transfer the ownership first").
+		WithCode(errcode.OwnerCannotLeave)
 	errOldSession = fault.New(fault.Restricted, "sign in again in a browser to delete your account").
 			WithCode(errcode.RecentSignInRequired)
 	errEarlierKeys = fault.New(fault.Restricted,

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/retention"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -92,7 +93,8 @@ func readPolicy(ctx context.Context, db stmt.DB, community tenant.ID, channel st
 // set changes the period of a channel that was passed to readPolicy, or of the community.
 func (p *policy) set(channel string, days int32) error {
 	if days < retention.Default || days > retention.MaxDays {
-		return fault.New(fault.Invalid, fmt.Sprintf("the period must be at most %d days", retention.MaxDays))
+		return fault.New(fault.Invalid, fmt.Sprintf("the period must be at most %d days", retention.MaxDays)).
+			WithCode(errcode.NumberTooLarge)
 	}
 	if channel == "" {
 		p.days = max(days, retention.Forever)

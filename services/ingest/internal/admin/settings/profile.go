@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -82,7 +83,7 @@ func parseSetProfile(ve *policy.ValidatedEvent) (*SetProfile, policy.Verdict) {
 		p.Change.Icon = &icon
 	}
 	if err := p.Change.Validate(); err != nil {
-		return nil, policy.Invalid(err.Error())
+		return nil, policy.Invalid(err.Error()).WithCode(errcode.Of(err))
 	}
 	return p, policy.Verdict{}
 }

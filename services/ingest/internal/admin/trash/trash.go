@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -56,7 +57,8 @@ var (
 	errType     = fault.New(fault.Invalid, "type must be channel, message, file or repository")
 	errHash     = fault.New(fault.Invalid, "a file's ID must be its SHA-256, in 64 hex digits")
 	errHeld     = fault.New(fault.Restricted,
-		"the community is under a legal hold, so nothing can be erased until the operator turns legal_hold off")
+		"the community is under a legal hold, so nothing can be erased until the operator turns legal_hold off").
+		WithCode(errcode.RecordsKept)
 )
 
 // Server implements the operator's operations on the trash, and its sweep. It is safe for concurrent use, also by

@@ -140,7 +140,7 @@ ORDER BY a.created_at, a.pubkey`,
 var (
 	errNoAgent     = fault.New(fault.NotFound, "agent not found")
 	errNotAdmitted = fault.New(fault.Restricted,
-		"this community does not admit agents; an owner can set agents to admit")
+		"this community does not admit agents; an owner can set agents to admit").WithCode(errcode.AgentsDisabled)
 	errNotModerator = fault.New(fault.Restricted, "only owners and admins may list every agent").
 			WithCode(errcode.ModeratorRequired)
 	errOwnersAgent = fault.New(fault.Restricted,

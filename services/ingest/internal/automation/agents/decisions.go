@@ -99,7 +99,7 @@ func (s *Server) decide(
 	case !found.IsOwner:
 		return o, policy.Restricted("only the agent's owner can decide this").WithCode(errcode.ApproverRequired), nil
 	case found.Status != pending:
-		return o, policy.Invalid("approval already " + found.Status), nil
+		return o, policy.Invalid("approval already " + found.Status).WithCode(errcode.AlreadyDecided), nil
 	}
 	tx.Effects.Committed = append(tx.Effects.Committed, s.Due.Fire)
 	return audit.Object{Type: "turn", ID: found.Turn}.In(found.H), policy.Response(map[string]any{"status": outcome}),

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/mention"
@@ -33,7 +34,7 @@ func checkName(ctx context.Context, r txn.Reader, agent nostr.PubKey, name strin
 	for _, other := range owned {
 		if other.PubKey != agent && mention.Fold(other.Name) == mention.Fold(name) {
 			return fault.New(fault.Conflict, fmt.Sprintf(`you already have an agent named %q; choose another name, `+
-				`or get a new token for that agent with "apiary agent token"`, other.Name))
+				`or get a new token for that agent with "apiary agent token"`, other.Name)).WithCode(errcode.NameTaken)
 		}
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -106,7 +107,7 @@ func (s *Store) Register(r *command.Registry) {
 func parse(ve *policy.ValidatedEvent) (gitrepo.Announcement, policy.Verdict) {
 	a, err := gitrepo.ParseAnnouncement(ve.Event)
 	if err != nil {
-		return a, policy.Invalid(err.Error())
+		return a, policy.Invalid(err.Error()).WithCode(errcode.Of(err))
 	}
 	return a, policy.Verdict{}
 }
@@ -135,11 +136,12 @@ func (s *Store) save(ctx context.Context, tx *txn.Tx, a gitrepo.Announcement) (p
 	case errors.Is(err, pgx.ErrNoRows), adding && row.Role == "":
 		return policy.NotChannelMember, nil
 	case adding && !row.Role.AtLeast(gitrepo.Member):
-		return policy.Restricted("guests cannot add repositories to a channel"), nil
+		return policy.Restricted("guests cannot add repositories to a channel").WithCode(errcode.NotForGuests), nil
 	case adding && row.Archived: // a repository that is there already can still be adopted and protected
 		return policy.ChannelArchived, nil
 	case isNew && s.MaxPerKey > 0 && row.Owned >= s.MaxPerKey:
-		return policy.Restricted(fmt.Sprintf("a key can own at most %d repositories", s.MaxPerKey)), nil
+		return policy.Restricted(fmt.Sprintf("a key can own at most %d repositories", s.MaxPerKey)).
+			WithCode(errcode.QuotaReached), nil
 	}
 	if !isNew && (!current.Owner || current.exposedBy(a)) {
 		if err := tx.CheckSignIn(ctx, stepup.None); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -100,7 +101,7 @@ func (a actorAccess) authorize(next gitrepo.Announcement) policy.Verdict {
 			return formerMember
 		}
 	case !next.Adopt:
-		return policy.Restricted("another user has a repository with this name")
+		return policy.Restricted("another user has a repository with this name").WithCode(errcode.RepositoryNameTaken)
 	case !a.hasRole(gitrepo.Admin):
 		return policy.Restricted("only an admin of its channel or of the community can adopt a repository")
 	case a.OwnerIsMember:
@@ -118,9 +119,11 @@ func (a actorAccess) authorize(next gitrepo.Announcement) policy.Verdict {
 func (a actorAccess) checkIntent(next gitrepo.Announcement) policy.Verdict {
 	switch {
 	case a.Deleted:
-		return policy.Restricted(`a deleted repository has this name; choose another, or run "apiary git restore"`)
+		return policy.Restricted(`a deleted repository has this name; choose another, or run "apiary git restore"`).
+			WithCode(errcode.RepositoryNameTaken)
 	case !a.Listed && !next.Adopt && a.exposedBy(next):
-		return policy.Restricted(`you have an unlisted repository with this name; choose another, or run "apiary git adopt"`)
+		return policy.Restricted(`you have an unlisted repository with this name; choose another, or run "apiary git adopt"`).
+			WithCode(errcode.RepositoryNameTaken)
 	}
 	return policy.Verdict{}
 }

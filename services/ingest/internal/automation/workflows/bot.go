@@ -145,7 +145,7 @@ func (s save) checkRivals(ctx context.Context, tx *txn.Tx, row inChannelRow) (po
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("read commands: %w", err)
 	case len(rivals) > 0:
-		return policy.Invalid(fmt.Sprintf("workflow %s already has the command /%s", rivals[0], s.command())), nil
+		return s.commandTaken(rivals[0]), nil
 	}
 	return policy.Verdict{}, nil
 }

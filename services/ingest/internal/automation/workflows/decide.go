@@ -98,7 +98,8 @@ func parseDecision(ev *nostr.Event, outcome api.RunStatus) (*decision, policy.Ve
 		return nil, policy.Invalid("the d tag must be an approval reference (64 hex digits)")
 	}
 	if len(ev.Content) > maxNoteBytes || strings.ContainsRune(ev.Content, 0) {
-		return nil, policy.Invalid(fmt.Sprintf("the note must have at most %d bytes and no NUL characters", maxNoteBytes))
+		return nil, policy.Invalid(fmt.Sprintf("the note must have at most %d bytes and no NUL characters", maxNoteBytes)).
+			WithCode(errcode.TextTooLong)
 	}
 	return &decision{ref: ref, outcome: outcome}, policy.Verdict{}
 }
@@ -113,9 +114,10 @@ func decide(ctx context.Context, tx *txn.Tx, d *decision) (policy.Verdict, error
 	case !row.Approver.Allows(tx.Actor, row.Role), row.Approver.Group() != "" && !row.InGroup:
 		return policy.Restricted("not the designated approver for this request").WithCode(errcode.ApproverRequired), nil
 	case row.Status != api.StatusPending:
-		return policy.Invalid("approval already " + string(row.Status)), nil
+		return policy.Invalid("approval already " + string(row.Status)).WithCode(errcode.AlreadyDecided), nil
 	case row.IsExcluded && d.outcome == api.StatusGranted: // denying it withdraws the request
-		return policy.Restricted("you started this run, so someone else must approve it"), nil
+		return policy.Restricted("you started this run, so someone else must approve it").
+			WithCode(errcode.SelfApproval), nil
 	}
 	d.object = audit.Object{Type: "workflow_run", ID: row.RunID}.In(row.H)
 	return policy.Response(map[string]any{"status": d.outcome, "run_id": row.RunID}),

@@ -76,9 +76,10 @@ type commandTakenArgs struct {
 	Key       uuid.UUID
 }
 
-// sqlCommandTaken returns the ID of another workflow in the channel with the same command.
-var sqlCommandTaken = stmt.Query[commandTakenArgs, uuid.UUID](`
-SELECT l.id FROM workflow.live_definitions l
+// sqlCommandTaken returns the name of another workflow in the channel with the same command.
+var sqlCommandTaken = stmt.Query[commandTakenArgs, string](`
+SELECT (SELECT d.name FROM workflow.definitions d WHERE d.key = l.key AND d.community_id = @community) AS name
+FROM workflow.live_definitions l
 WHERE l.community_id = @community AND l.channel_id = @channel AND l.key IS DISTINCT FROM @key
     AND (SELECT d.command FROM workflow.definitions d WHERE d.key = l.key AND d.community_id = @community) = @command`,
 	stmt.Uses("definitions_channel"))
@@ -171,7 +172,8 @@ func saveWorkflow(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, erro
 	case ch.Archived:
 		return policy.ChannelArchived, nil
 	case !s.definition.AllowsOwner(string(ch.ActorRole)):
-		return policy.Restricted("workflows with call_webhook actions require the owner or admin role"), nil
+		return policy.Restricted("workflows with call_webhook actions require the owner or admin role").
+			WithCode(errcode.ChannelAdminRequired), nil
 	}
 
 	row := currentRow{Key: uuid.New()}
@@ -226,7 +228,7 @@ func (s save) check(ctx context.Context, tx *txn.Tx, ch *channel.Channel, row *c
 	if errors.Is(err, pgx.ErrNoRows) {
 		err = sqlCountOthers(tx.Community, ch.ID).Scan(ctx, tx.Conn, &others)
 	}
-	var rivals []uuid.UUID
+	var rivals []string
 	if err == nil && s.command() != "" {
 		args := commandTakenArgs{Community: tx.Community, Channel: ch.ID, Command: s.command(), Key: row.Key}
 		rivals, err = sqlCommandTaken(args).All(ctx, tx.Conn)
@@ -236,15 +238,23 @@ func (s save) check(ctx context.Context, tx *txn.Tx, ch *channel.Channel, row *c
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("read workflow: %w", err)
 	case row.Foreign && !row.mayTakeOver(ch, conditional):
-		return policy.Restricted("workflow belongs to a different owner or channel"), nil
+		return policy.Restricted("workflow belongs to a different owner or channel").
+			WithCode(errcode.WorkflowOwnerRequired), nil
 	case conditional && expected != row.Version:
 		return policy.Invalid("conflict: workflow changed since it was loaded").WithCode(errcode.StaleVersion), nil
 	case others >= maxPerChannel:
-		return policy.Restricted(fmt.Sprintf("a channel can have at most %d workflows", maxPerChannel)), nil
+		return policy.Restricted(fmt.Sprintf("a channel can have at most %d workflows", maxPerChannel)).
+			WithCode(errcode.QuotaReached), nil
 	case len(rivals) > 0:
-		return policy.Invalid(fmt.Sprintf("workflow %s already has the command /%s", rivals[0], s.command())), nil
+		return s.commandTaken(rivals[0]), nil
 	}
 	return policy.Verdict{}, nil
+}
+
+// commandTaken refuses s because the workflow named rival has its command.
+func (s save) commandTaken(rival string) policy.Verdict {
+	return policy.Invalid(fmt.Sprintf("the workflow %q already has the command /%s", rival, s.command())).
+		WithCode(errcode.CommandTaken)
 }
 
 // command returns the name of the workflow's command, or "".

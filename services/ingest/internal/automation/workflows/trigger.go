@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -97,7 +98,7 @@ func triggerWorkflow(ctx context.Context, tx *txn.Tx, t *trigger) (policy.Verdic
 	case row.OwnerRole == "", row.NeedsAdmin && !workflow.IsAdmin(row.OwnerRole):
 		return policy.Restricted("not authorized to trigger this workflow"), nil
 	case !row.Enabled:
-		return policy.Restricted("workflow is disabled"), nil
+		return policy.Restricted("workflow is disabled").WithCode(errcode.WorkflowDisabled), nil
 	case row.BacklogFull:
 		return policy.Verdict{Reason: fault.RateLimited, Message: "too many unfinished runs (maximum 10,000)"}, nil
 	}

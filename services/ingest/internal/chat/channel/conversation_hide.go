@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -48,7 +49,8 @@ var (
 	// Hidden is the OK response to kind 41012.
 	Hidden = policy.Response(map[string]any{})
 	// TooManyHidden rejects hiding more than MaxHidden conversations.
-	TooManyHidden = policy.Restricted(fmt.Sprintf("hidden conversation limit reached (maximum %d)", MaxHidden))
+	TooManyHidden = policy.Restricted(fmt.Sprintf("hidden conversation limit reached (maximum %d)", MaxHidden)).
+			WithCode(errcode.QuotaReached)
 )
 
 // Hide is the payload of kind 41012. It hides conversation H from the author's list

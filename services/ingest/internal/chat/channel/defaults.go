@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -31,7 +32,8 @@ func CheckDefaults(ctx context.Context, r txn.Reader, ids []string) error {
 		}
 		if !ch.canBeDefault() {
 			return fault.New(fault.Invalid,
-				fmt.Sprintf("default_channels takes the IDs of channels that any member can join, and %s is not one", h))
+				fmt.Sprintf("default_channels takes the IDs of channels that any member can join, and %s is not one", h)).
+				WithCode(errcode.DefaultChannelInvalid)
 		}
 	}
 	return nil

@@ -151,7 +151,7 @@ func (d *DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetE
 	}
 	if d.reason != (removalReason{}) && !ch.actingRole().Manages() {
 		// Clients present the reason as a statement by the moderators.
-		return policy.Invalid("only owners/admins may give a moderation reason")
+		return policy.Invalid("only owners/admins may give a moderation reason").WithCode(errcode.ChannelAdminRequired)
 	}
 	if target == nil {
 		return notDeletable

@@ -172,14 +172,14 @@ func parseFields(tags nostr.Tags) (*Edit, policy.Verdict) {
 		case !ok:
 			continue
 		case len(v) > f.max:
-			return nil, policy.Invalid(fmt.Sprintf("channel %s exceeds %d bytes", f.tag, f.max))
+			return nil, policy.Invalid(fmt.Sprintf("channel %s exceeds %d bytes", f.tag, f.max)).WithCode(errcode.TextTooLong)
 		case strings.ContainsRune(v, 0): // Postgres text cannot hold NUL
 			return nil, policy.Invalid("channel " + f.tag + " contains a NUL character")
 		}
 		if f.tag == "name" {
 			// Some clients include the # that they display before the name.
 			if v = strings.TrimSpace(strings.TrimLeft(v, "#")); v == "" {
-				return nil, policy.Invalid("channel name is required")
+				return nil, policy.Invalid("channel name is required").WithCode(errcode.NameRequired)
 			}
 		}
 		f.set(edit, &v)

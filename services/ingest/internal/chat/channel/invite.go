@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -118,7 +119,7 @@ func parseCreateInvite(ve *policy.ValidatedEvent) (*CreateInvite, policy.Verdict
 	}
 	invite := &CreateInvite{Code: code, ExpiresAt: ve.Event.CreatedAt + int64(MaxInviteTTL/time.Second)}
 	if until > invite.ExpiresAt {
-		return nil, policy.Invalid("an invite lasts at most 30 days")
+		return nil, policy.Invalid("an invite lasts at most 30 days").WithCode(errcode.LifetimeTooLong)
 	}
 	if until != 0 {
 		invite.ExpiresAt = until
@@ -137,7 +138,8 @@ func (*CreateInvite) Authorize(ch *Channel, open int) policy.Verdict {
 	case ch.Type == Direct:
 		return fixedMembership
 	case open >= maxInvites:
-		return policy.Restricted(fmt.Sprintf("channel invite limit reached (maximum %d)", maxInvites))
+		return policy.Restricted(fmt.Sprintf("channel invite limit reached (maximum %d)", maxInvites)).
+			WithCode(errcode.QuotaReached)
 	}
 	return policy.Verdict{}
 }

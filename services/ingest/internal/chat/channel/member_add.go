@@ -57,7 +57,7 @@ func (p *PutUser) object(tx *txn.Tx) audit.Object {
 
 func parsePutUsers(ve *policy.ValidatedEvent) ([]PutUser, policy.Verdict) {
 	if ve.Event.Tags.Count("p") > maxPutUsers {
-		return nil, policy.Invalid(fmt.Sprintf("too many p tags (maximum %d)", maxPutUsers))
+		return nil, policy.Invalid(fmt.Sprintf("too many p tags (maximum %d)", maxPutUsers)).WithCode(errcode.TooManyItems)
 	}
 	commonRole, _ := ve.Event.Tags.First("role")
 	var list []PutUser
@@ -114,17 +114,18 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 	case ch.TargetRole == "" && ch.actor.Role == access.RoleGuest:
 		return policy.NotForGuests
 	case ch.TargetRole == "" && actor == RoleGuest:
-		return policy.Invalid("guests cannot add members")
+		return policy.Invalid("guests cannot add members").WithCode(errcode.NotForGuests)
 	case ch.TargetRole == "" && actor == RoleBot && (ch.Private || ch.Closed) && p.newRole(ch) == RoleMember:
 		return policy.Invalid("a bot can add only bots and guests to this channel")
 	case ch.TargetRole == "" && p.Role.Manages() && !actor.Manages():
-		return policy.Invalid("only owners/admins may make others owners/admins")
+		return policy.Invalid("only owners/admins may make others owners/admins").WithCode(errcode.ChannelAdminRequired)
 	case ch.TargetRole == "":
 		return p.authorizeRole(ch)
 	case !p.changes(ch):
 		return policy.Verdict{}
 	case !actor.Manages():
-		return policy.Invalid("only owners/admins may change an active member's role")
+		return policy.Invalid("only owners/admins may change an active member's role").
+			WithCode(errcode.ChannelAdminRequired)
 	case ch.targetIsLastOwner():
 		return policy.Invalid("cannot demote the last owner — transfer ownership first").WithCode(errcode.LastOwner)
 	}
@@ -151,10 +152,11 @@ func (p *PutUser) shiftsControl(ch *Channel, actor nostr.PubKey) bool {
 // authorizeRole allows only owners to grant or revoke ownership, and limits the role of an agent.
 func (p *PutUser) authorizeRole(ch *Channel) policy.Verdict {
 	if (p.Role == RoleOwner || ch.TargetRole == RoleOwner) && ch.actingRole() != RoleOwner {
-		return policy.Invalid("only owners may grant or revoke ownership")
+		return policy.Invalid("only owners may grant or revoke ownership").WithCode(errcode.ChannelOwnerRequired)
 	}
 	if ch.capRole(p.Role) != p.Role {
-		return policy.Invalid("an agent cannot have a higher role than the owner who brought it")
+		return policy.Invalid("an agent cannot have a higher role than the owner who brought it").
+			WithCode(errcode.AgentRoleTooHigh)
 	}
 	return policy.Verdict{}
 }

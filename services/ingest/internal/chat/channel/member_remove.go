@@ -50,7 +50,7 @@ func (*RemoveUser) Authorize(ch *Channel, self bool) policy.Verdict {
 	case ch.targetIsLastOwner():
 		return policy.Invalid("cannot remove the last owner").WithCode(errcode.LastOwner)
 	case ch.TargetRole == RoleOwner && ch.actingRole() != RoleOwner && !owns:
-		return policy.Invalid("only owners may grant or revoke ownership")
+		return policy.Invalid("only owners may grant or revoke ownership").WithCode(errcode.ChannelOwnerRequired)
 	}
 	return policy.Verdict{}
 }

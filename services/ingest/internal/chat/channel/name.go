@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -53,8 +54,9 @@ func CheckName(ctx context.Context, tx *txn.Tx, name string) (policy.Verdict, er
 }
 
 var (
-	nameTaken    = policy.Invalid("another channel already has this name")
-	nameArchived = policy.Invalid("an archived channel has this name; unarchive it or choose another name")
+	nameTaken    = policy.Invalid("another channel already has this name").WithCode(errcode.ChannelNameTaken)
+	nameArchived = policy.Invalid("an archived channel has this name; unarchive it or choose another name").
+			WithCode(errcode.ChannelNameArchived)
 )
 
 // IsNameTaken reports whether v is a rejection from CheckName.

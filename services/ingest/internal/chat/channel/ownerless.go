@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -36,7 +37,8 @@ var (
 	errNoChannel = fault.New(fault.NotFound, "no channel has this ID")
 	errOwned     = fault.New(fault.Restricted, "the channel has an owner with access, or is a conversation or a huddle")
 	errMayNotOwn = fault.New(fault.Invalid,
-		"the new owner must be a member of the community, and not a guest, an agent or banned")
+		"the new owner must be a member of the community, and not a guest, an agent or banned").
+		WithCode(errcode.TargetNotPerson)
 )
 
 // ListOwnerless returns up to limit channels that have no owner with access, in the order of their IDs. It starts

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -72,7 +73,7 @@ func parsePins(tags nostr.Tags) (Pins, policy.Verdict) {
 			pins = append(pins, nostr.Tag{t.Key(), t.Value()})
 		}
 		if len(pins) > MaxPins {
-			return nil, policy.Invalid(fmt.Sprintf("too many pins (maximum %d)", MaxPins))
+			return nil, policy.Invalid(fmt.Sprintf("too many pins (maximum %d)", MaxPins)).WithCode(errcode.QuotaReached)
 		}
 	}
 	return pins, policy.Verdict{}
@@ -85,7 +86,8 @@ func (Pins) Authorize(ch *Channel) policy.Verdict {
 		return v
 	}
 	if ch.Type != Direct && !ch.CanManage() {
-		return policy.Restricted("only the channel's owners and admins can change its pins")
+		return policy.Restricted("only the channel's owners and admins can change its pins").
+			WithCode(errcode.ChannelAdminRequired)
 	}
 	return policy.Verdict{}
 }

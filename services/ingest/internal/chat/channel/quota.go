@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -86,11 +87,13 @@ func (q Quota) Check(ctx context.Context, tx *txn.Tx, noun string, types ...stri
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("count %s: %w", noun, err)
 	case q.Community > 0 && row.Total >= q.Community:
-		return policy.Restricted(fmt.Sprintf("the community has reached its limit of %d %s", q.Community, noun)), nil
+		return policy.Restricted(fmt.Sprintf("the community has reached its limit of %d %s", q.Community, noun)).
+			WithCode(errcode.QuotaReached), nil
 	case q.Member == 0, row.ByMember < q.Member, row.Bot:
 		return policy.Verdict{}, nil
 	case row.Moderates:
 		return policy.Verdict{}, tx.CheckSignIn(ctx, stepup.None)
 	}
-	return policy.Restricted(fmt.Sprintf("you and your agents have reached the limit of %d %s", q.Member, noun)), nil
+	return policy.Restricted(fmt.Sprintf("you and your agents have reached the limit of %d %s", q.Member, noun)).
+		WithCode(errcode.QuotaReached), nil
 }

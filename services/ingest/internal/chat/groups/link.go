@@ -65,7 +65,8 @@ INSERT INTO ingest.group_syncs AS s (community_id, channel_id, pubkeys) VALUES (
 
 var (
 	errNoChannel  = fault.New(fault.NotFound, "channel not found")
-	errMayNotLink = fault.New(fault.Restricted, "guests and timed-out users cannot change a channel's groups")
+	errMayNotLink = fault.New(fault.Restricted, "guests and timed-out users cannot change a channel's groups").
+			WithCode(errcode.NotForGuests)
 	errNotManager = fault.New(fault.Restricted, "only a channel's owners and admins can change its groups").
 			WithCode(errcode.ChannelAdminRequired)
 	errArchived     = fault.New(fault.Invalid, "the channel is archived").WithCode(errcode.Conflict)

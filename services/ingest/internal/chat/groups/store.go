@@ -69,7 +69,7 @@ var (
 			WithCode(errcode.OwnerRequired)
 	errManaged = fault.New(fault.Invalid, "the identity provider manages this group; change it there").
 			WithCode(errcode.Conflict)
-	errGuest = fault.New(fault.Restricted, "guests cannot see the members of a group")
+	errGuest = fault.New(fault.Restricted, "guests cannot see the members of a group").WithCode(errcode.NotForGuests)
 )
 
 // Store serves users' requests about groups, and updates linked channels. Errors that a user can
@@ -167,7 +167,8 @@ func (s *Store) Update(ctx context.Context, c httpapi.Caller, u api.GroupUpdate)
 		case err != nil:
 			return fmt.Errorf("check new group members: %w", err)
 		case len(keys) > 0:
-			return fault.New(fault.Invalid, keys[0].String()+" is an agent or is not a member of the community")
+			return fault.New(fault.Invalid, keys[0].String()+" is an agent or is not a member of the community").
+				WithCode(errcode.TargetNotPerson)
 		}
 		if u.Name != "" {
 			if err := Rename(ctx, tx, handle, u.Name); err != nil {

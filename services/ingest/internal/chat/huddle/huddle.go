@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -191,10 +192,12 @@ func start(ctx context.Context, tx *txn.Tx, h string) (policy.Verdict, error) {
 	case row.Started:
 		return policy.Verdict{Reason: fault.Exists, Message: "one of the channels already belongs to a huddle"}, nil
 	case row.Total >= MaxRooms:
-		return policy.Restricted(fmt.Sprintf("the community has reached its limit of %d huddles at a time", MaxRooms)), nil
+		return policy.Restricted(fmt.Sprintf("the community has reached its limit of %d huddles at a time", MaxRooms)).
+			WithCode(errcode.HuddleLimit), nil
 	case row.ByUser >= MaxRoomsPerUser:
 		return policy.Restricted(
-			fmt.Sprintf("you and your agents have reached the limit of %d huddles at a time", MaxRoomsPerUser)), nil
+			fmt.Sprintf("you and your agents have reached the limit of %d huddles at a time", MaxRoomsPerUser)).
+			WithCode(errcode.HuddleLimit), nil
 	}
 	if used, err := channel.InUse(ctx, tx, backing); err != nil || used {
 		return policy.Invalid("the backing channel is in use; create a new one for each huddle"), err
@@ -218,7 +221,7 @@ func end(ctx context.Context, tx *txn.Tx, h string) (policy.Verdict, error) {
 	var id uuid.UUID
 	switch err := sqlFindByName(tx.Community, h, parent.ID).Scan(ctx, tx.Conn, &id); {
 	case errors.Is(err, pgx.ErrNoRows):
-		return policy.Invalid("this channel has no such huddle in progress"), nil
+		return policy.Invalid("this channel has no such huddle in progress").WithCode(errcode.HuddleEnded), nil
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("find huddle: %w", err)
 	}

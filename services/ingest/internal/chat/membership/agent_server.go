@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -66,7 +67,7 @@ func (s *AgentServer) rpcError(err error) error {
 	case errors.Is(err, txn.ErrNoCommunity), errors.Is(err, ErrNotMember):
 		return policy.NotMember.Fault(err)
 	case errors.Is(err, ErrGuestOwner):
-		return fault.Wrap(fault.Restricted, "a guest cannot own agents", err)
+		return fault.Wrap(fault.Restricted, "a guest cannot own agents", err).WithCode(errcode.NotForGuests)
 	case errors.Is(err, ErrOtherOwner):
 		return fault.Wrap(fault.Restricted, "this agent has another owner", err)
 	case errors.Is(err, ErrRevokedAgent):
@@ -76,7 +77,8 @@ func (s *AgentServer) rpcError(err error) error {
 	case errors.Is(err, ErrNestedAgent):
 		return fault.Wrap(fault.Restricted, "an agent cannot own agents", err)
 	case errors.Is(err, ErrTooManyAgents):
-		return fault.Wrap(fault.Restricted, fmt.Sprintf("one owner can have at most %d agents", s.MaxAgents), err)
+		return fault.Wrap(fault.Restricted, fmt.Sprintf("one owner can have at most %d agents", s.MaxAgents), err).
+			WithCode(errcode.QuotaReached)
 	}
 	return txn.RPCError(err, "attest agents")
 }

@@ -275,7 +275,7 @@ func authorizeLeave(ctx context.Context, r txn.Reader, _ *Leave) (policy.Verdict
 	case role == "":
 		return policy.Invalid("you are not a relay member"), nil
 	case role == policy.RoleOwner:
-		return policy.Invalid("relay owner cannot leave"), nil
+		return policy.Invalid("relay owner cannot leave").WithCode(errcode.OwnerCannotLeave), nil
 	}
 	return policy.Verdict{}, nil
 }

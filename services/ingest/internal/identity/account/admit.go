@@ -104,19 +104,23 @@ INSERT INTO ingest.used_auth_events (community_id, event_id, expires_at) VALUES 
 // Errors of a sign-in. Their messages are meant for clients.
 var (
 	ErrReplayed    = fault.New(fault.Invalid, "this token has already been used")
-	ErrNotAdmitted = fault.New(fault.Restricted, "your account is not in a group that can use this community")
-	ErrDeactivated = fault.New(fault.Restricted, "your account has been deactivated")
-	ErrSelfHeld    = fault.New(fault.Restricted,
+	ErrNotAdmitted = fault.New(fault.Restricted, "your account is not in a group that can use this community").
+			WithCode(errcode.AccountNotAdmitted)
+	ErrDeactivated = fault.New(fault.Restricted, "your account has been deactivated").
+			WithCode(errcode.AccountDeactivated)
+	ErrSelfHeld = fault.New(fault.Restricted,
 		"your account is linked to a key that you hold; sign in with that key, or ask an admin to replace it").
 		WithCode(errcode.KeySelfHeld)
 	ErrOtherKey = fault.New(fault.Restricted,
 		"your account already has another key; use that key, or ask an admin to replace it")
 	ErrOtherPerson = fault.New(fault.Restricted,
-		"this is another person's account; sign in with the account that you are already using")
+		"this is another person's account; sign in with the account that you are already using").
+		WithCode(errcode.OtherAccount)
 	ErrExemptKey = fault.New(fault.Restricted, "the emergency key cannot be linked to an account")
 
 	errBanned          = policy.Banned.Fault(nil)
-	errProviderChanged = fault.New(fault.Invalid, "the community's provider has changed; sign in again")
+	errProviderChanged = fault.New(fault.Invalid, "the community's provider has changed; sign in again").
+				WithCode(errcode.SignInExpired)
 )
 
 // Claims is what a provider says about an account.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -35,7 +36,7 @@ WITH bot AS (UPDATE ingest.bots SET sealed_key = $3 WHERE community_id = $1 AND 
 UPDATE ingest.hosted_agents SET sealed_key = $3 WHERE community_id = $1 AND pubkey = $2`)
 
 var errNoAgentSecret = fault.New(fault.Restricted,
-	"hosted agents and bots are disabled; the operator must set --ingest.escrow-secret")
+	"hosted agents and bots are disabled; the operator must set --ingest.escrow-secret").WithCode(errcode.EscrowDisabled)
 
 // agentKey is a row of selectAgentKeys.
 type agentKey struct {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -68,7 +69,7 @@ WHERE community_id = $1 AND pubkey = $2`)
 // Errors about people. Their messages are meant for clients.
 var (
 	ErrNotFound = fault.New(fault.NotFound, "person not found")
-	ErrKeyInUse = fault.New(fault.Restricted, "this key belongs to another account")
+	ErrKeyInUse = fault.New(fault.Restricted, "this key belongs to another account").WithCode(errcode.OtherAccount)
 	ErrNoEscrow = fault.New(fault.Restricted, "this community does not keep keys; sign in with a key of your own")
 )
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -29,7 +30,7 @@ UPDATE ingest.people SET role_limit = $3, last_role = ''
 WHERE community_id = $1 AND id = $2 AND (role_limit <> $3 OR last_role <> '')`)
 
 var errDomain = fault.New(fault.Restricted,
-	"your account has no verified address in a domain that can use this community")
+	"your account has no verified address in a domain that can use this community").WithCode(errcode.AccountNotAdmitted)
 
 // Admit returns the role that the settings give an account, or a [fault.Error] that says why they refuse
 // it. What the provider has left out gives no role.

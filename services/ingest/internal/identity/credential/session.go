@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -113,7 +114,8 @@ func (s *Server) CheckSessions(
 	ctx context.Context, req *ingestv1.CheckSessionsRequest,
 ) (*ingestv1.CheckSessionsResponse, error) {
 	if len(req.GetIds()) > maxCheckedSessions {
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many sessions (maximum %d)", maxCheckedSessions))
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many sessions (maximum %d)", maxCheckedSessions)).
+			WithCode(errcode.QuotaReached)
 	}
 	resp := &ingestv1.CheckSessionsResponse{}
 	err := s.DB.Precheck(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(r txn.Reader) error {

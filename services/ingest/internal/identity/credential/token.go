@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -60,7 +61,8 @@ func (s *Server) CreateToken(ctx context.Context, c httpapi.Caller, in api.Token
 		ttl := cmp.Or(time.Duration(in.TTLSeconds)*time.Second, min(api.DefaultTokenTTL, maxTTL))
 		if ttl > maxTTL {
 			return fault.New(fault.Invalid,
-				fmt.Sprintf("this community limits tokens to %d days (token_days); choose a shorter lifetime", maxTTL/day))
+				fmt.Sprintf("this community limits tokens to %d days (token_days); choose a shorter lifetime", maxTTL/day)).
+				WithCode(errcode.LifetimeTooLong)
 		}
 		t, err = Issue(ctx, tx, asked, ttl)
 		return err

@@ -28,7 +28,7 @@ var (
 	errKeyNotHeld = fault.New(fault.Restricted, "the relay does not hold your key, so it cannot sign for you").
 			WithCode(errcode.KeyNotHeld)
 	errExportOff = fault.New(fault.Restricted,
-		"this community does not allow exporting keys; an owner can turn on key_export")
+		"this community does not allow exporting keys; an owner can turn on key_export").WithCode(errcode.KeyExportDisabled)
 	errExportAge = fault.New(fault.Restricted, "sign in again in a browser to export your key").
 			WithCode(errcode.RecentSignInRequired)
 )

@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/crypto/chacha20poly1305"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/keystate"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -37,7 +38,8 @@ const publishedSecret = "insecure-evaluation-only-escrow-secret"
 
 var (
 	// ErrNoSecret means that the operator has not configured an escrow secret.
-	ErrNoSecret = fault.New(fault.Restricted, "company sign-in is disabled; the operator must set --ingest.escrow-secret")
+	ErrNoSecret = fault.New(fault.Restricted, "company sign-in is disabled; the operator must set --ingest.escrow-secret").
+			WithCode(errcode.EscrowDisabled)
 	// ErrSealed means that a value was sealed under an unknown secret or other labels, or was modified.
 	ErrSealed = errors.New("cannot decrypt a stored secret; check --ingest.escrow-secret")
 )

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
@@ -25,7 +26,8 @@ const (
 )
 
 var (
-	errState  = fault.New(fault.Invalid, "this sign-in has expired or was started elsewhere; sign in again")
+	errState = fault.New(fault.Invalid, "this sign-in has expired or was started elsewhere; sign in again").
+			WithCode(errcode.SignInExpired)
 	errLogout = fault.New(fault.Invalid, "logout_token is not valid")
 )
 

@@ -13,6 +13,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -66,7 +67,7 @@ func (s *Server) putProvider(ctx context.Context, caller httpapi.Caller, p api.P
 	// An owner must be able to relax the settings while the provider is down.
 	if current.Issuer != p.Issuer {
 		if _, err := s.providers.discover(ctx, p.Issuer); err != nil {
-			return out, fault.New(fault.Invalid, "cannot use this issuer: "+describe(err))
+			return out, fault.New(fault.Invalid, "cannot use this issuer: "+describe(err)).WithCode(errcode.IssuerUnusable)
 		}
 	}
 	if err := s.checkNewClient(ctx, caller.Community, p); err != nil {
@@ -89,7 +90,7 @@ func (s *Server) CheckDeclared(p *api.Provider) error {
 		return fault.New(fault.Invalid, "the client secret is empty")
 	}
 	if err := s.providers.checkURL(p.Issuer); err != nil {
-		return fault.New(fault.Invalid, "cannot use this issuer: "+describe(err))
+		return fault.New(fault.Invalid, "cannot use this issuer: "+describe(err)).WithCode(errcode.IssuerUnusable)
 	}
 	return nil
 }
@@ -103,7 +104,7 @@ func (s *Server) CheckNewProvider(ctx context.Context, community tenant.ID, next
 	}
 	if err == nil && current.Issuer != next.Issuer {
 		if _, err := s.providers.discover(ctx, next.Issuer); err != nil {
-			return fault.New(fault.Invalid, "cannot change to this issuer: "+describe(err))
+			return fault.New(fault.Invalid, "cannot change to this issuer: "+describe(err)).WithCode(errcode.IssuerUnusable)
 		}
 		if err := s.People.CheckStranded(ctx, current, next); err != nil {
 			return err
@@ -118,7 +119,8 @@ func (s *Server) checkNewClient(ctx context.Context, community tenant.ID, next a
 	return s.People.CheckPairwise(ctx, community, next, func() (bool, error) {
 		found, err := s.providers.discover(ctx, next.Issuer)
 		if err != nil {
-			return false, fault.New(fault.Invalid, "cannot change to this client: "+describe(err))
+			return false, fault.New(fault.Invalid, "cannot change to this client: "+describe(err)).
+				WithCode(errcode.IssuerUnusable)
 		}
 		return found.pairwise, nil
 	})
@@ -143,7 +145,8 @@ func normalize(p *api.Provider) error {
 		&p.Scopes, &p.OwnerGroups, &p.OwnerEmails, &p.AdminGroups, &p.MemberGroups, &p.GuestGroups, &p.Domains,
 	} {
 		if len(*list) > maxListItems {
-			return fault.New(fault.Invalid, fmt.Sprintf("a list can have at most %d items", maxListItems))
+			return fault.New(fault.Invalid, fmt.Sprintf("a list can have at most %d items", maxListItems)).
+				WithCode(errcode.TooManyItems)
 		}
 		*list = append([]string{}, *list...) // not NULL
 		values = append(values, *list...)
@@ -153,18 +156,21 @@ func normalize(p *api.Provider) error {
 		return fault.New(fault.Invalid,
 			fmt.Sprintf("issuer, client_id and each scope, claim, group and domain must have 1 to %d bytes", maxClaimBytes))
 	case strings.ContainsAny(p.Issuer, "?#"):
-		return fault.New(fault.Invalid, "issuer must not have a query or a fragment")
+		return fault.New(fault.Invalid, "issuer must not have a query or a fragment").WithCode(errcode.IssuerUnusable)
 	case slices.ContainsFunc(p.Scopes, func(scope string) bool { return !scopeSyntax.MatchString(scope) }):
 		return fault.New(fault.Invalid, "a scope must not contain spaces or quotes")
 	case strings.ContainsAny(strings.Join(p.Domains, ""), "@*/, "):
-		return fault.New(fault.Invalid, "a domain must be a name such as corp.example, without @ or wildcards")
+		return fault.New(fault.Invalid, "a domain must be a name such as corp.example, without @ or wildcards").
+			WithCode(errcode.DomainInvalid)
 	case slices.ContainsFunc(p.OwnerEmails, func(address string) bool { return !isAddress(address) }):
-		return fault.New(fault.Invalid, "each of owner_emails must be an address such as ada@corp.example")
+		return fault.New(fault.Invalid, "each of owner_emails must be an address such as ada@corp.example").
+			WithCode(errcode.EmailInvalid)
 	case len(p.GuestGroups) > 0 && len(p.MemberGroups) == 0:
 		// A guest could otherwise become a member by removing the groups' scope from the provider's URL.
 		return fault.New(fault.Invalid, "guest_groups needs member_groups, or a guest without groups would be a member")
 	case len(p.ClientSecret) > maxSecretBytes:
-		return fault.New(fault.Invalid, fmt.Sprintf("client_secret must have at most %d bytes", maxSecretBytes))
+		return fault.New(fault.Invalid, fmt.Sprintf("client_secret must have at most %d bytes", maxSecretBytes)).
+			WithCode(errcode.TextTooLong)
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -41,8 +42,10 @@ what your company's provider says about you.
 `
 
 var (
-	errTrialState   = fault.New(fault.Invalid, "this test has expired, or the settings have changed; start it again")
-	errConfirmation = fault.New(fault.Invalid, "the confirmation code is wrong or has been used")
+	errTrialState = fault.New(fault.Invalid, "this test has expired, or the settings have changed; start it again").
+			WithCode(errcode.SignInExpired)
+	errConfirmation = fault.New(fault.Invalid, "the confirmation code is wrong or has been used").
+			WithCode(errcode.CodeWrong)
 )
 
 // trial is a sign-in test. It travels sealed in the state parameter.

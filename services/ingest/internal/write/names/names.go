@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -85,7 +86,8 @@ func QueueCheck(b *pgx.Batch, community tenant.ID, profile *nostr.Event, reject 
 		required = clean(required)
 		differs := func(name string) bool { return name != "" && name != required }
 		if required != "" && slices.ContainsFunc(inProfile(profile.Content), differs) {
-			reject(policy.Restricted(fmt.Sprintf("names come from company sign-in here, and yours is %q", required)))
+			reject(policy.Restricted(fmt.Sprintf("names come from company sign-in here, and yours is %q", required)).
+				WithCode(errcode.NameManaged))
 		}
 		return nil
 	})

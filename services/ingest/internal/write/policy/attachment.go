@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
@@ -71,7 +72,7 @@ func (ve *ValidatedEvent) parseAttachments() Verdict {
 	}
 	for tag := range ve.Event.Tags.All("imeta") {
 		if len(ve.Attachments) == maxAttachments {
-			return Invalid(fmt.Sprintf("too many imeta tags (max %d)", maxAttachments))
+			return Invalid(fmt.Sprintf("too many imeta tags (max %d)", maxAttachments)).WithCode(errcode.TooManyItems)
 		}
 		a := Attachment{Links: map[string]BlobLink{}, tag: tag, fields: map[string]string{}}
 		a.err = a.parse(tag)

@@ -280,7 +280,8 @@ func authorizeVanish(ve *ValidatedEvent, st *State) Verdict {
 	}):
 		return WrongRelay
 	case st.Communities[ve.Community].ForbidsVanishing && !st.Stored[ve.Key()]:
-		return Restricted("this community keeps its records, and does not allow requests to vanish")
+		return Restricted("this community keeps its records, and does not allow requests to vanish").
+			WithCode(errcode.RecordsKept)
 	case st.BannedEvents[ve.Key()]:
 		return BannedEvent
 	}

@@ -103,7 +103,8 @@ func checkTime(createdAt int64, window time.Duration, now time.Time) Verdict {
 
 func checkContent(content string, limit int) Verdict {
 	if limit > 0 && len(content) > limit {
-		return Invalid(fmt.Sprintf("content exceeds maximum size of %d bytes (got %d)", limit, len(content)))
+		return Invalid(fmt.Sprintf("content exceeds maximum size of %d bytes (got %d)", limit, len(content))).
+			WithCode(errcode.TextTooLong)
 	}
 	return Verdict{}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -21,7 +22,7 @@ const (
 )
 
 // noReactionTarget rejects a reaction whose target is not stored in the reaction's channel.
-var noReactionTarget = Invalid("reaction target event not found")
+var noReactionTarget = Invalid("reaction target event not found").WithCode(errcode.TargetEventNotFound)
 
 // ReactionOf parses a reaction. Its target is the last e tag with a valid ID. It returns false for
 // other kinds and if there is no target.

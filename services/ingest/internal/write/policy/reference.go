@@ -22,7 +22,7 @@ type referenceRule struct {
 
 var (
 	// notEditable covers missing targets, other users' messages and hidden channels.
-	notEditable = Invalid("edit target not found or not editable by you")
+	notEditable = Invalid("edit target not found or not editable by you").WithCode(errcode.TargetEventNotFound)
 	noTarget    = Invalid("target event not found").WithCode(errcode.TargetEventNotFound)
 )
 
@@ -40,7 +40,7 @@ var references = map[nostr.Kind]referenceRule{
 	},
 	nostr.KindForumVote: {
 		untagged: Invalid("vote must reference a target event via e tag"),
-		missing:  Invalid("vote target event not found"),
+		missing:  Invalid("vote target event not found").WithCode(errcode.TargetEventNotFound),
 		authorize: func(_ *ValidatedEvent, t Target, _ Relation) Verdict {
 			if t.Kind != nostr.KindForumPost && t.Kind != nostr.KindForumComment {
 				return Invalid("vote target must be a forum post or comment")

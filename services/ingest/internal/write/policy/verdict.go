@@ -69,7 +69,7 @@ var (
 	// ChannelArchived rejects a write to an archived channel.
 	ChannelArchived = Invalid("channel is archived").WithCode(errcode.ChannelArchived)
 	// NotForGuests rejects an action that reaches beyond a guest's channels.
-	NotForGuests = Restricted("guests cannot do this; ask a member")
+	NotForGuests = Restricted("guests cannot do this; ask a member").WithCode(errcode.NotForGuests)
 	// NotMember rejects a non-member of a closed community.
 	NotMember = Restricted("not a relay member").WithCode(errcode.MembershipRequired)
 )
