@@ -186,7 +186,8 @@ func (mx *accessMatrix) send(k nostr.Kind, channel string, opts ...nostrtest.Opt
 }
 
 // unsupportedKinds are in the registry but not accepted by the relay.
-var unsupportedKinds = []nostr.Kind{nostr.KindPushLease}
+var unsupportedKinds = append(kind.List(func(r kind.Rules) bool { return r.Sender == kind.Unsupported }),
+	nostr.KindPushLease, nostr.KindSendLater, nostr.KindSendLaterStatus)
 
 func (mx *accessMatrix) publishAll() {
 	mx.Helper()

@@ -68,7 +68,7 @@ func testLaterBuzzRequests(t *testing.T, c *e2e.Cluster) {
 			nostrtest.Tag(tag...)))
 	}
 	for _, tag := range [][]string{{"join_role", "guest"}, {"t", "label"}, {"unlisted", "true"}, {"auto_join", "true"}} {
-		require.Regexp(t, "^unsupported: ", edit(tag...).Message, tag)
+		require.Regexp(t, "^invalid: ", edit(tag...).Message, tag)
 	}
 	for _, tag := range [][]string{{"join_role", "member"}, {"t", "stream"}, {"d", h}} {
 		require.Empty(t, edit(tag...).Message, tag)
@@ -77,9 +77,6 @@ func testLaterBuzzRequests(t *testing.T, c *e2e.Cluster) {
 	alice.MustPublish(nostrtest.Kind(nostr.KindPutUser), in, nostrtest.Tag("p", nostrtest.PubKey(guest).String()),
 		nostrtest.Tag("role", "guest"))
 	e2e.Dial(t, c.Gateway(0), guest).MustPublish(nostrtest.Kind(nostr.KindChat), in)
-	artifact := alice.MustPublish(nostrtest.Kind(45010), in)
-	require.Equal(t, []*nostr.Event{artifact},
-		queryHTTP(t, c.Gateway(1), "localhost", name, `[{"kinds":[45010],"#h":["`+h+`"]}]`))
 
 	status, body := e2e.Post(t, c.Gateway(1), "localhost", name, "/query",
 		`[{"kinds":[39005],"#h":["`+h+`"],"ids":["`+message.ID.String()+`"],"resolve_thread_roots":true}]`)

@@ -28,7 +28,7 @@ const (
 	RateLimited Code = "rate_limited"
 	// Internal (500) is a fault of the relay. The message has a reference to its log.
 	Internal Code = "internal"
-	// Unsupported (501) means that the relay does not implement the request.
+	// Unsupported (501) means that the relay does not implement the request. For an event, the status is 400.
 	Unsupported Code = "unsupported"
 	// Unavailable (503) means that the relay is overloaded or lacks a dependency. Try again.
 	Unavailable Code = "unavailable"

@@ -64,6 +64,8 @@ const (
 	AuthToken
 	// Reserved events are always rejected.
 	Reserved
+	// Unsupported events belong to a feature of Buzz that Apiary lacks. Only an import stores them.
+	Unsupported
 )
 
 // Feeds is a bit set of the per-user feeds that include a kind.
@@ -289,7 +291,8 @@ func maxAge(r Rules) time.Duration {
 }
 
 func isAudited(r Rules) bool {
-	return r.Sender != Reserved && r.Class != Ephemeral && (r.Class != Unstored || r.Sender == Command)
+	return r.Sender != Reserved && r.Sender != Unsupported && r.Class != Ephemeral &&
+		(r.Class != Unstored || r.Sender == Command)
 }
 
 // classOf returns the class of k's NIP-01 range.

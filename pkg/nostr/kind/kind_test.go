@@ -79,20 +79,21 @@ func TestList(t *testing.T) {
 	list := kind.List
 	require.Equal(t, []nostr.Kind{0, 1, 9, 11, 1063, 1111, 1618, 1621, 30023, 40002, 40008, 40100, 45001, 45003},
 		list(func(r kind.Rules) bool { return r.Searchable }))
-	require.Equal(t, []nostr.Kind{78, 9021, 30078, 30179, 30300, 30350, 41010, 41011, 41012, 46020, 46030, 46031},
-		list(func(r kind.Rules) bool {
-			return r.Readers == kind.Author
-		}))
+	require.Equal(t, []nostr.Kind{
+		78, 9021, 9038, 9060, 9061, 9062, 30078, 30179, 30300, 30350, 30360, 39010, 39012, 41010, 41011, 41012, 45011,
+		46020, 46030, 46031, 48104,
+	}, list(func(r kind.Rules) bool { return r.Readers == kind.Author }))
 	require.Equal(t, []nostr.Kind{30175, 30178}, list(func(r kind.Rules) bool { return r.Readers == kind.Shared }))
-	require.Equal(t, []nostr.Kind{20078, 30622, 44200}, list(func(r kind.Rules) bool { return r.Readers == kind.Owner }))
+	require.Equal(t, []nostr.Kind{20078, 30361, 30622, 44200},
+		list(func(r kind.Rules) bool { return r.Readers == kind.Owner }))
 	require.Equal(t, []nostr.Kind{4, 1059, 21059, 24200, 30174, 44100, 44101}, list(func(r kind.Rules) bool {
 		return r.Readers == kind.Parties
 	}))
 	require.Equal(t, []nostr.Kind{1984, 42000}, list(func(r kind.Rules) bool { return r.Readers == kind.Moderators }))
-	require.Equal(t, []nostr.Kind{1059, 20078, 24200, 30622, 44100, 44101, 44200}, list(func(r kind.Rules) bool {
+	require.Equal(t, []nostr.Kind{1059, 20078, 24200, 30361, 30622, 44100, 44101, 44200}, list(func(r kind.Rules) bool {
 		return r.Constraint == kind.OwnP
 	}))
-	require.Equal(t, []nostr.Kind{22242, 24242, 24243, 27235}, list(func(r kind.Rules) bool {
+	require.Equal(t, []nostr.Kind{22242, 24242, 24243, 24245, 27235, 27236}, list(func(r kind.Rules) bool {
 		return r.Sender == kind.AuthToken
 	}))
 	require.Equal(t, []nostr.Kind{7, 9, 40008}, list(func(r kind.Rules) bool { return r.Triggers }))

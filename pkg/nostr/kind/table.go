@@ -1,13 +1,15 @@
 package kind
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
 // table lists the registered kinds in ascending order. withDefaults fills in the derived fields.
-var table = slices.Concat(standardKinds, workspaceKinds)
+var table = slices.SortedFunc(slices.Values(slices.Concat(standardKinds, workspaceKinds, unsupportedKinds)),
+	func(a, b Info) int { return cmp.Compare(a.First, b.First) })
 
 // standardKinds lists the kinds below 40000, whose ranges are defined by NIP-01.
 var standardKinds = []Info{
@@ -191,10 +193,6 @@ var standardKinds = []Info{
 		Rules:       Rules{Class: Unstored, Scope: Global, Sender: Command},
 	},
 	{
-		First: 9034, Description: "reserved for community administration",
-		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
-	},
-	{
 		First: nostr.KindIdentityArchiveRequest, Name: "IdentityArchiveRequest",
 		Description: "request to archive an identity", Source: "NIP-IA",
 		Rules: Rules{Scope: Global, Sender: Command, Shape: Shape{OneP: true}},
@@ -302,11 +300,20 @@ var standardKinds = []Info{
 		Rules:       Rules{Class: Unstored, Scope: Global, Sender: AuthToken},
 	},
 	{
+		First: nostr.KindListenerAuth, Name: "ListenerAuth", Description: "consent to a listener's access to mentions",
+		Rules: Rules{Class: Unstored, Scope: Global, Sender: AuthToken},
+	},
+	{
 		First: nostr.KindHuddleReaction, Name: "HuddleReaction", Description: "emoji in a huddle",
 		Rules: Rules{Scope: Channel, Sender: WebSocketOnly},
 	},
 	{
 		First: nostr.KindHTTPAuth, Name: "HTTPAuth", Description: "HTTP authentication", Source: "NIP-98",
+		Rules: Rules{Class: Unstored, Scope: Global, Sender: AuthToken},
+	},
+	{
+		First: nostr.KindIdentityAssertion, Name: "IdentityAssertion",
+		Description: "proof of a company identity", Source: "NIP-FI",
 		Rules: Rules{Class: Unstored, Scope: Global, Sender: AuthToken},
 	},
 	{
@@ -388,6 +395,15 @@ var standardKinds = []Info{
 		Rules: Rules{Scope: Global, Sender: Command, Readers: Author, Constraint: OwnAuthor},
 	},
 	{
+		First: nostr.KindSendLater, Name: "SendLater", Description: "message to be sent later", Source: "NIP-SL",
+		Rules: Rules{Scope: Global, Sender: Command, Readers: Author, Constraint: OwnAuthor},
+	},
+	{
+		First: nostr.KindSendLaterStatus, Name: "SendLaterStatus",
+		Description: "outcome of a scheduled message", Source: "NIP-SL",
+		Rules: Rules{Scope: Global, Sender: Relay, Readers: Owner, Constraint: OwnP},
+	},
+	{
 		First: nostr.KindGitRepository, Name: "GitRepository", Description: "repository announcement", Source: "NIP-34",
 		Rules: Rules{Scope: Repository, CommandTag: RepositoryChannelTag},
 	},
@@ -404,6 +420,11 @@ var standardKinds = []Info{
 		First: nostr.KindHiddenConversations, Name: "HiddenConversations",
 		Description: "conversations that a user has hidden",
 		Rules:       Rules{Scope: Global, Sender: Relay, Readers: Owner, Constraint: OwnP},
+	},
+	{
+		First: nostr.KindPinnedMessages, Name: "PinnedMessages",
+		Description: "pinned messages of a channel", Source: "NIP-PM",
+		Rules: Rules{Scope: Channel, Sender: Relay},
 	},
 	{
 		First: nostr.KindRelayRole, Name: "RelayRole", Description: "member role definition", Source: "NIP-43",
@@ -441,9 +462,5 @@ var standardKinds = []Info{
 	{
 		First: nostr.KindThreadBounds, Name: "ThreadBounds", Description: "thread page bounds",
 		Rules: Rules{Class: Unstored, Scope: Channel, Sender: Relay},
-	},
-	{
-		First: 39008, Last: 39009, Description: "reserved for channel state", Source: "NIP-29",
-		Rules: Rules{Scope: Channel, Sender: Relay},
 	},
 }

@@ -33,6 +33,14 @@ var workspaceKinds = []Info{
 		Rules: Rules{Scope: Channel, Searchable: true, Triggers: true},
 	},
 	{
+		First: nostr.KindPinMessage, Name: "PinMessage", Description: "pin a message", Source: "NIP-PM",
+		Rules: Rules{Scope: Channel, Sender: Command},
+	},
+	{
+		First: nostr.KindUnpinMessage, Name: "UnpinMessage", Description: "unpin a message", Source: "NIP-PM",
+		Rules: Rules{Scope: Channel, Sender: Command},
+	},
+	{
 		First: nostr.KindSystemMessage, Name: "SystemMessage", Description: "notice in a channel",
 		Rules: Rules{Scope: Channel, Sender: Relay},
 	},

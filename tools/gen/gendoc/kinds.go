@@ -106,7 +106,7 @@ var (
 	}
 	senders = map[kind.Sender]string{
 		kind.AnyWriter: "", kind.WebSocketOnly: "WebSocket", kind.Command: "command", kind.Relay: "relay",
-		kind.AuthToken: "auth token", kind.Reserved: "reserved",
+		kind.AuthToken: "auth token", kind.Reserved: "reserved", kind.Unsupported: "unsupported",
 	}
 	readers = map[kind.Readers]string{
 		kind.Public: "", kind.Parties: "parties", kind.Author: "author", kind.Shared: "if shared", kind.Owner: "owner",

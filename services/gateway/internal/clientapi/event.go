@@ -141,8 +141,11 @@ func (a *API) publish(
 			out.Message = `response:{"stored_as":"` + id.String() + `"}`
 		}
 		raw = signed.GetEvent()
+		if err != nil {
+			return out, withPrefix(submit.Rejection(err).Err())
+		}
 		if len(raw) == 0 {
-			return out, withPrefix(err)
+			return out, nil
 		}
 	}
 	v = a.Publisher.Publish(ctx, submit.Event{

@@ -1,6 +1,7 @@
 package submit
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -67,9 +68,16 @@ func Rejection(err error) Verdict {
 }
 
 // Err returns nil if the verdict is a success, and the rejection otherwise.
+//
+// An unsupported event is reported as invalid, with the code errcode.Unsupported. After the prefix
+// "unsupported:" or a status of 5xx, Buzz's apps assume that the event may have been applied.
 func (v Verdict) Err() error {
 	if fault.Succeeded(v.Reason) {
 		return nil
+	}
+	if v.Reason == fault.Unsupported {
+		v.Reason = fault.Invalid
+		v.Code = cmp.Or(v.Code, errcode.Unsupported)
 	}
 	return &fault.Error{Reason: v.Reason, Message: v.Message, Code: v.Code, RetryAfter: v.RetryAfter}
 }

@@ -205,8 +205,8 @@ func TestCheck_Verdicts(t *testing.T) {
 			msg: "kind 9011 is not supported",
 		},
 		{
-			name: "unsupported admin command", opts: []nostrtest.Option{kind(9034)}, reason: fault.Unsupported,
-			msg: "kind 9034 is not supported",
+			name: "unsupported global command", opts: []nostrtest.Option{kind(30350)}, reason: fault.Unsupported,
+			msg: "kind 30350 is not supported",
 		},
 		{name: "first kind after the command range", opts: []nostrtest.Option{kind(9023)}},
 

@@ -18,7 +18,7 @@ func TestCheckKind_FollowsRegistry(t *testing.T) {
 		k := nostr.Kind(n)
 		v := policy.CheckKind(k)
 		switch kind.Of(k).Sender {
-		case kind.Relay, kind.AuthToken, kind.Reserved:
+		case kind.Relay, kind.AuthToken, kind.Reserved, kind.Unsupported:
 			require.False(t, v.Accepted(), "kind %d", k)
 		default:
 			require.True(t, v.Accepted(), "kind %d", k)

@@ -88,12 +88,16 @@ export const Kind = {
   RelayChangeRole: 9032,
   /** set the community's icon and display settings */
   RelaySetProfile: 9033,
+  /** give a member a community grant */
+  RelaySetGrant: 9034,
   /** request to archive an identity */
   IdentityArchiveRequest: 9035,
   /** request to unarchive an identity */
   IdentityUnarchiveRequest: 9036,
   /** revoke the key of one of the author's agents */
   RevokeAgent: 9037,
+  /** remove a key from the sign-in allowlist */
+  AllowlistRemove: 9038,
   /** ban a key from the community */
   Ban: 9040,
   /** lift a ban */
@@ -104,6 +108,14 @@ export const Kind = {
   Untimeout: 9043,
   /** resolve or dismiss a report */
   ResolveReport: 9044,
+  /** change a role in a chat with an agent */
+  ChangeSoloRole: 9050,
+  /** change a repository's rules */
+  GovernanceCommand: 9060,
+  /** review or check of a commit */
+  GitEvidence: 9061,
+  /** give an agent access to a repository */
+  GitGrant: 9062,
   /** mute list */
   MuteList: 10000,
   /** pinned notes */
@@ -124,6 +136,8 @@ export const Kind = {
   Presence: 20001,
   /** typing indicator */
   Typing: 20002,
+  /** presence of the author's agents */
+  AgentPresence: 20003,
   /** notice that read positions moved */
   ReadPositions: 20078,
   /** ephemeral gift wrap */
@@ -140,10 +154,16 @@ export const Kind = {
   BlossomAuth: 24242,
   /** proof that a key belongs to an identity */
   IdentityBinding: 24243,
+  /** consent to a listener's access to mentions */
+  ListenerAuth: 24245,
+  /** notice that read state in /buzz/v1 changed */
+  ReadStateChanged: 24260,
   /** emoji in a huddle */
   HuddleReaction: 24810,
   /** HTTP authentication */
   HTTPAuth: 27235,
+  /** proof of a company identity */
+  IdentityAssertion: 27236,
   /** join the relay with an invite code */
   RelayJoinRequest: 28934,
   /** invite code, issued by the relay on request */
@@ -172,12 +192,22 @@ export const Kind = {
   TeamCatalog: 30178,
   /** private state of a managed agent */
   PrivateManagedAgent: 30179,
+  /** one custom emoji */
+  EmojiEntry: 30180,
+  /** give a group one of an agent's roles */
+  AgentRoleGrant: 30181,
   /** personal reminder */
   Reminder: 30300,
   /** user status */
   UserStatus: 30315,
   /** push notification lease */
   PushLease: 30350,
+  /** message to be sent later */
+  SendLater: 30360,
+  /** outcome of a scheduled message */
+  SendLaterStatus: 30361,
+  /** name that the relay has verified */
+  VerifiedProfile: 30382,
   /** repository announcement */
   GitRepository: 30617,
   /** repository state */
@@ -188,6 +218,8 @@ export const Kind = {
   Project: 30621,
   /** conversations that a user has hidden */
   HiddenConversations: 30622,
+  /** pinned messages of a channel */
+  PinnedMessages: 30623,
   /** member role definition */
   RelayRole: 33534,
   /** channel metadata */
@@ -206,6 +238,14 @@ export const Kind = {
   WindowBounds: 39006,
   /** thread page bounds */
   ThreadBounds: 39007,
+  /** summary of the reader's memberships */
+  MembershipSnapshot: 39008,
+  /** summary of an open channel's members */
+  PublicMembership: 39009,
+  /** a repository's rules */
+  GovernanceState: 39010,
+  /** the reader's role among the relay's staff */
+  StaffRole: 39012,
   /** channel message with rich content */
   StreamMessageV2: 40002,
   /** edit of a channel message */
@@ -220,6 +260,10 @@ export const Kind = {
   MessageReminder: 40007,
   /** channel message containing a diff */
   MessageDiff: 40008,
+  /** pin a message */
+  PinMessage: 40010,
+  /** unpin a message */
+  UnpinMessage: 40011,
   /** notice in a channel */
   SystemMessage: 40099,
   /** shared channel document */
@@ -264,6 +308,10 @@ export const Kind = {
   ForumVote: 45002,
   /** forum comment */
   ForumComment: 45003,
+  /** revision of an editable record */
+  Artifact: 45010,
+  /** notice that an artifact left a channel */
+  ArtifactRemoval: 45011,
   /** workflow triggered */
   WorkflowTriggered: 46001,
   /** workflow step started */
@@ -300,6 +348,8 @@ export const Kind = {
   HuddleLeft: 48102,
   /** huddle ended */
   HuddleEnded: 48103,
+  /** notice that a huddle is active */
+  HuddleLiveness: 48104,
   /** huddle guidelines */
   HuddleGuidelines: 48106,
   /** reserved: upload in the audit log */

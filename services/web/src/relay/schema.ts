@@ -4238,7 +4238,7 @@ export interface components {
          *     - `conflict` (409) means that the request does not fit the resource's current state.
          *     - `rate_limited` (429) means that the caller must wait. See the Retry-After header.
          *     - `internal` (500) is a fault of the relay. The message has a reference to its log.
-         *     - `unsupported` (501) means that the relay does not implement the request.
+         *     - `unsupported` (501) means that the relay does not implement the request. For an event, the status is 400.
          *     - `unavailable` (503) means that the relay is overloaded or lacks a dependency. Try again.
          *     - `timeout` (504) means that a deadline expired. A write may have taken effect.
          *     - `credential_ended` (401) means that the session or API token is unknown, has expired or was revoked.

@@ -113,8 +113,9 @@ FROM events e, regexp_matches(content || ' ' || tags::text, '/([0-9a-f]{64})', '
 WHERE community_id = $1 GROUP BY 1, 2, 3, 4, 5, 6, 7 ORDER BY min(created_at), 2`,
 		[]any{&hash, hexKey{&m.author}, &m.channel, &number, &live, &m.attaches, &m.tagged}, func() error {
 			list := mentions[hash]
+			rules := kind.Of(nostr.Kind(number))
 			if live && (m.channel == "" || im.state.imports(m.channel)) && !im.state.erased[m.author] &&
-				kind.Of(nostr.Kind(number)).Known {
+				rules.Known && rules.Sender != kind.Unsupported {
 				list = append(list, m)
 			}
 			mentions[hash] = list

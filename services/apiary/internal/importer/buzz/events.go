@@ -196,6 +196,8 @@ func (im *copier) omits(ev *nostr.Event, channel string) string {
 		return "its link would share a file with readers who cannot download it from Buzz"
 	case !rules.Known: // Buzz restricts the readers of some kinds, and accepts only those that it knows
 		return fmt.Sprintf("this release does not know who may read kind %d", ev.Kind)
+	case rules.Sender == kind.Unsupported:
+		return fmt.Sprintf("this release does not support kind %d", ev.Kind)
 	case channel != "" && channel != h && !inherits && rules.Readers != kind.Author:
 		return "Buzz keeps it in a channel, but here it would be readable outside"
 	case ev.Kind == nostr.KindWorkflow && !im.state.workflows[ev.ID]:

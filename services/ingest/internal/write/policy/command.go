@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
@@ -67,7 +66,7 @@ func checkSupported(ev *nostr.Event, commands CommandParser) Verdict {
 	if !kind.IsCommand(ev) || commands != nil && commands.Supports(ev.Kind) {
 		return Verdict{}
 	}
-	return reject(fault.Unsupported, fmt.Sprintf("kind %d is not supported", ev.Kind))
+	return unsupportedKind(ev.Kind)
 }
 
 // singleTags are the tags of which commands read only one. A second one would be ignored.

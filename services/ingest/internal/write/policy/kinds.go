@@ -1,9 +1,12 @@
 package policy
 
 import (
+	"fmt"
+
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 )
 
 // CheckKind rejects the kinds that clients may never submit. It runs before signature verification.
@@ -21,6 +24,8 @@ func CheckKind(k nostr.Kind) Verdict {
 			return Invalid("membership notifications are relay-signed only")
 		}
 		return Restricted("relay-only kind")
+	case kind.Unsupported:
+		return unsupportedKind(k)
 	case kind.Reserved:
 	}
 	return UnknownKind
@@ -28,3 +33,7 @@ func CheckKind(k nostr.Kind) Verdict {
 
 // UnknownKind rejects reserved kinds, and unlisted kinds in a registry-only community.
 var UnknownKind = Restricted("unknown event kind").WithCode(errcode.KindNotAccepted)
+
+func unsupportedKind(k nostr.Kind) Verdict {
+	return reject(fault.Unsupported, fmt.Sprintf("kind %d is not supported", k))
+}
