@@ -12,8 +12,8 @@ import (
 var (
 	// PostMessage posts a message in a channel. A channel's name and a reply also need the scope messages:read.
 	PostMessage = define[MessageRequest, PostedMessage](Route{
-		Pattern: "POST /api/messages", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesWrite, ScopeBot},
-		MaxBody: FrameLimit, AcceptsIdempotencyKey: true,
+		Pattern: "POST /api/messages", Service: Ingest, Caller: Member, Scopes: []string{ScopeMessagesWrite, ScopeBot},
+		MaxBody: 512 << 10, RateLimit: StoredEvents, AcceptsIdempotencyKey: true,
 	})
 	// CallMCP serves the Model Context Protocol over streamable HTTP, without sessions. Each tool makes
 	// ordinary requests with the caller's credential.

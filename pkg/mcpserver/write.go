@@ -27,21 +27,6 @@ type textArg struct {
 	Text string `json:"text" jsonschema:"Markdown text. @Name notifies a member of the channel."`
 }
 
-// Post posts a message with the client of [WithCredential].
-func Post(ctx context.Context, in api.MessageRequest) (nostr.ID, error) {
-	w := workspaceFrom(ctx)
-	parent := ""
-	if !in.ReplyTo.IsZero() {
-		parent = in.ReplyTo.String()
-	}
-	event, err := w.compose(ctx, in.Channel, parent, in.Text)
-	if err != nil {
-		return nostr.ID{}, err
-	}
-	receipt, err := w.send(ctx, event)
-	return receipt.ID, err
-}
-
 // compose builds a message in a channel, or a reply to the message with the ID parent. Either can be empty.
 func (w workspace) compose(ctx context.Context, channel, parent, text string) (event *nostr.Event, err error) {
 	var c api.Channel

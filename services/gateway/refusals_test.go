@@ -17,7 +17,7 @@ func TestHTTP_SaysWhyItRefuses(t *testing.T) {
 	t.Parallel()
 	graph := `"_graph":["` + strings.Repeat("ab", 32) + `",1,"pp","out"]`
 	for refusal, tt := range map[string]struct{ path, body string }{
-		"takes a bearer token":              {"/api/messages", `{"channel":"lobby","text":"hello"}`},
+		"takes a bearer token":              {"/mcp", `{}`},
 		"limit must not be negative":        {"/search", `{"query":"bees","limit":-1}`},
 		"_graph can be combined only with":  {"/query", `[{` + graph + `,"top_level":true}]`},
 		"_graph must be the only filter":    {"/query", `[{` + graph + `},{"kinds":[1]}]`},

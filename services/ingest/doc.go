@@ -6,7 +6,7 @@
 // The packages in internal/ form five layers. Each imports only those below it, which the linter checks.
 //
 //	admin       communities, settings, moderation, retention, key transfers and imports
-//	automation  agents, workflows and repositories
+//	automation  agents, bots, workflows, repositories and the writes of credentials
 //	identity    credentials, OAuth, held keys, company sign-in and SCIM
 //	chat        channels, members, groups, read positions, presence and huddles
 //	write       verification, policy, commands, transactions and the commit

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/declaration"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/offboarding"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/scim"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -27,7 +28,8 @@ func (s *Service) buildHandler(deps Deps) (http.Handler, error) {
 	s.moderation.Handle(m)
 	s.credentials.Handle(m)
 	s.oauth.Handle(m)
-	s.escrow.Handle(m)
+	(&escrow.Server{Server: s.credentials, EscrowedKey: s.accounts.EscrowedKey}).Handle(m)
+	s.entrust.Handle(m)
 	s.agents.Handle(m)
 	s.bots.Handle(m)
 	s.groups.Handle(m)

@@ -39,6 +39,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/trash"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/bots"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/entrust"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/workflows"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
@@ -57,6 +58,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/verify"
 )
 
@@ -136,7 +138,8 @@ type Service struct {
 	keyring      *escrow.Keyring
 	credentials  *credential.Server
 	oauth        *oauth.Server
-	escrow       *escrow.Server
+	signer       *signer.Signer
+	entrust      *entrust.Server
 	agents       *agents.Server
 	bots         *bots.Server
 	huddles      *huddle.Server
@@ -213,7 +216,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s.publisher = commit.NewPublisher(deps.Bus, func(ctx context.Context) { x.unpublished.Add(ctx, 1) })
 	s.waker = workflows.NewWaker(deps.DB, deps.Bus)
-	commands := s.buildStores(deps.DB, key, deps.Meter)
+	s.buildStores(deps.DB, key, deps.Meter)
 	err = errors.Join(s.eventQuota.Observe(deps.Meter), s.headroom.Observe(deps.Meter, "apiary_ingest_quota_used_ratio"))
 	if err != nil {
 		return nil, fmt.Errorf("create quota metrics: %w", err)
@@ -228,11 +231,11 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.members.OnLeaseDue = s.oidc.Wake
 	limits := wire.DefaultLimits()
 	limits.Frame = batchBytes
-	s.escrow.Limits = limits
+	s.entrust.Limits = limits
 	workers, large := cfg.workers()
 	s.verifier = verify.New(verify.Config{
 		Workers: workers, LargeWorkers: large, Wire: limits, Now: deps.Now, Log: s.sampledLog,
-		Policy:  policy.Limits{Content: cfg.MaxContentSize, Skew: cfg.MaxClockSkew, Commands: commands},
+		Policy:  s.signer.Limits,
 		Backlog: s.backlog.Load,
 		Observe: func(ctx context.Context, took time.Duration) { x.verify.Record(ctx, took.Seconds()) },
 	})
@@ -244,9 +247,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if s.handler, err = s.buildHandler(deps); err != nil {
 		return nil, err
 	}
-	relay := &relayServer{service: s, key: key, commands: commands}
-	s.escrow.RelayKey = key
-	s.escrow.Check = relay.check
+	relay := &relayServer{service: s, key: key}
 	s.register = func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
 		ingestv1.RegisterRelayServiceServer(r, relay)
@@ -259,7 +260,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
 		ingestv1.RegisterHuddleServiceServer(r, s.huddles)
 		ingestv1.RegisterAgentServiceServer(r, &membership.AgentServer{Store: s.members, MaxAgents: cfg.AgentsPerOwner})
-		ingestv1.RegisterTokenServiceServer(r, s.escrow)
+		ingestv1.RegisterTokenServiceServer(r, s.entrust)
 		ingestv1.RegisterReadServiceServer(r, &reads.Server{
 			DB: s.store, Bus: deps.Bus, Key: key, Now: s.now, Moved: x.readMarks, Log: s.sampledLog,
 		})

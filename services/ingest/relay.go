@@ -20,6 +20,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -30,9 +31,8 @@ const maxRelayDrafts = 64
 type relayServer struct {
 	ingestv1.UnimplementedRelayServiceServer
 
-	service  *Service
-	key      *nostr.SecretKey // nil if none is configured
-	commands policy.CommandParser
+	service *Service
+	key     *nostr.SecretKey // nil if none is configured
 }
 
 // relayItem implements commit.Item.
@@ -40,7 +40,7 @@ type relayItem struct {
 	id      []byte
 	event   *policy.ValidatedEvent
 	verdict chan policy.Verdict
-	span    trace.Span // nil for an ephemeral event
+	span    trace.Span // nil unless another service has sent the event
 }
 
 func (it *relayItem) ValidatedEvent() *policy.ValidatedEvent { return it.event }
@@ -63,17 +63,23 @@ func (r *relayServer) trace(ctx context.Context, it *relayItem) {
 	it.event.Traceparent = telemetry.TraceParent(ctx)
 }
 
-// broadcast delivers an ephemeral event that ingest has signed itself.
-func (s *Service) broadcast(ctx context.Context, ve *policy.ValidatedEvent) policy.Verdict {
+// submit passes an event that ingest has signed through the queue that clients' events of its kind take.
+func (s *Service) submit(ctx context.Context, ve *policy.ValidatedEvent) policy.Verdict {
+	queue := s.commits
+	failure := policy.Overloaded
+	if ve.Event.Kind.IsEphemeral() {
+		queue = s.ephemerals
+		failure = policy.Undelivered
+	}
 	it := &relayItem{event: ve, verdict: make(chan policy.Verdict, 1)}
-	if s.ephemerals.Submit(ctx, it) != nil {
-		return policy.Undelivered
+	if queue.Submit(ctx, it) != nil {
+		return failure
 	}
 	select {
 	case v := <-it.verdict:
 		return v
 	case <-ctx.Done():
-		return policy.Undelivered
+		return failure
 	}
 }
 
@@ -145,12 +151,12 @@ func (r *relayServer) prepare(it *relayItem, community tenant.ID, draft *ingestv
 	if r.key == nil {
 		return policy.NoKey
 	}
-	sub := policy.Submission{Community: community, RelaySigned: true}
-	if user := draft.GetOnBehalfOf(); len(user) == len(sub.OnBehalfOf) {
-		sub.OnBehalfOf = nostr.PubKey(user)
-		sub.Origin = origin.Origin(draft.GetOrigin())
-	}
 	ev := &nostr.Event{Kind: nostr.Kind(draft.GetKind()), CreatedAt: draft.GetCreatedAt(), Content: draft.GetContent()}
+	w := signer.Write{Community: community, Event: ev, Key: r.key, AsRelay: true, AnyAge: true}
+	if user := draft.GetOnBehalfOf(); len(user) == len(w.OnBehalfOf) {
+		w.OnBehalfOf = nostr.PubKey(user)
+		w.Origin = origin.Origin(draft.GetOrigin())
+	}
 	for _, tag := range draft.GetTags() {
 		ev.Tags = append(ev.Tags, tag.GetValues())
 	}
@@ -158,25 +164,10 @@ func (r *relayServer) prepare(it *relayItem, community tenant.ID, draft *ingestv
 		// Buzz's clients attribute the relay's message to its first p tag, which must not be someone it mentions.
 		ev.Tags = slices.Insert(ev.Tags, 0, nostr.Tag{"p", r.key.PubKey().String()})
 	}
-	if draft.GetKind() > math.MaxUint16 || !policy.RelayMaySign(ev, sub.OnBehalfOf) {
+	if draft.GetKind() > math.MaxUint16 || !policy.RelayMaySign(ev, w.OnBehalfOf) {
 		return policy.Restricted(fmt.Sprintf("the relay does not sign this kind %d event", draft.GetKind()))
 	}
-	if err := ev.Sign(r.key); err != nil {
-		return policy.Invalid(err.Error())
-	}
+	it.event, v = r.service.signer.Prepare(w)
 	it.id = ev.ID[:]
-	it.event, v = r.check(sub, ev)
 	return v
-}
-
-// check validates an event that ingest has signed.
-func (r *relayServer) check(sub policy.Submission, ev *nostr.Event) (*policy.ValidatedEvent, policy.Verdict) {
-	sub.Principal = []nostr.PubKey{ev.PubKey}
-	sub.Raw = ev.AppendJSON(nil)
-	limits := policy.Limits{Content: r.service.cfg.MaxContentSize, Commands: r.commands}
-	ve, v := policy.Check(sub, ev, limits, r.service.now())
-	if v.Accepted() && len(sub.Raw) > r.service.maxEventBytes() {
-		return nil, policy.Invalid(fmt.Sprintf("event is too large (maximum %d bytes)", r.service.maxEventBytes()))
-	}
-	return ve, v
 }

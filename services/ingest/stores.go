@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/trash"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/bots"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/entrust"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/workflows"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
@@ -29,18 +30,18 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/reads"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
-	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/oauth"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/eventquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
-// buildStores creates the feature stores and returns the registry of their commands.
-func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metric.Meter) *command.Registry {
+// buildStores creates the feature stores and registers their commands.
+func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metric.Meter) {
 	commands := &command.Registry{}
 	s.store = events.New(db, events.Config{
 		Commands: commands,
@@ -65,18 +66,21 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.repos = &repos.Store{DB: s.store, Key: key, MaxPerKey: s.cfg.RepositoriesPerKey}
 	s.credentials = &credential.Server{DB: s.store, Now: s.now, Kept: s.metrics.kept}
 	s.oauth = &oauth.Server{DB: s.store, Credentials: s.credentials}
+	s.signer = &signer.Signer{
+		DB: s.store, Now: s.now, MaxBytes: s.maxEventBytes, Submit: s.submit,
+		Limits: policy.Limits{Content: s.cfg.MaxContentSize, Skew: s.cfg.MaxClockSkew, Commands: commands},
+	}
 	s.agents = agents.New(agents.Config{
 		DB: s.store, Credentials: s.credentials, Keys: s.accounts, MaxAgents: s.cfg.AgentsPerOwner,
-		Limits:    policy.Limits{Content: s.cfg.MaxContentSize, Skew: s.cfg.MaxClockSkew, Commands: commands},
-		Broadcast: s.broadcast, Draining: s.draining,
+		Signer: s.signer, Draining: s.draining,
 		Turns: s.metrics.turns, Approvals: s.metrics.approvals, ModelTokens: s.metrics.modelTokens,
 	})
 	s.bots = &bots.Server{
-		DB: s.store, Credentials: s.credentials, Keys: s.accounts, Limits: s.agents.Limits, Submit: s.commit,
+		DB: s.store, Credentials: s.credentials, Keys: s.accounts, Signer: s.signer,
 		Mentions: limit.NewShares(meter, "ingest.bot-mentions", bots.MentionRates),
 	}
-	s.escrow = &escrow.Server{
-		Server: s.credentials, EscrowedKey: s.accounts.EscrowedKey, WriteInTurn: s.agents.Write, WriteAsBot: s.bots.Write,
+	s.entrust = &entrust.Server{
+		Server: s.credentials, Signer: s.signer, Accounts: s.accounts, Agents: s.agents, Bots: s.bots, RelayKey: key,
 	}
 	s.groups = &groups.Store{DB: s.store, Wake: s.regrouped.Fire, Observe: s.metrics.recordGroupSync}
 	s.accounts.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
@@ -126,5 +130,4 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	huddle.Register(commands)
 	s.agents.Register(commands)
 	bots.Register(commands)
-	return commands
 }

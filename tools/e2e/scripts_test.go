@@ -229,8 +229,8 @@ func repliesBelowDeletedParent(s *scripting) {
 		mustPost(s.T, s.person, sdk.Delete(ev, s.person.PubKey(), ""))
 	}
 	s.requireParent(s.say(token, "", "answer", direct.ID), root.ID)
-	answer := s.say(token, "", "no tag leads to the root", orphan.ID)
-	s.requireParent(s.say(token, "", "yet the thread gets no deeper", answer), orphan.ID)
+	s.requireParent(s.say(token, "", "no tag leads to the root", orphan.ID), root.ID)
+	s.requireParent(s.say(token, "", "the root is gone", root.ID), root.ID)
 }
 
 func attachesToDraft(s *scripting) {
@@ -278,6 +278,8 @@ func namesWrongField(s *scripting) {
 	s.Run("no null", func(t *testing.T) { require.JSONEq(t, `{}`, body) })
 	tools := s.hosting().toolsWith(token)
 	require.Contains(s, tools.fail(s.T, "send_message", "channel", s.channel, "text", ""), "text is empty")
+	_, body = e2e.Post(s.T, s.c.Gateway(0), s.host, user(s.T, "owner"), "/api/messages", `{"channel":"a","text":"x"}`)
+	require.Contains(s, body, "takes a bearer token")
 	require.Empty(s, s.stored())
 }
 

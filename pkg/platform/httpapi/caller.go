@@ -49,6 +49,8 @@ type Caller struct {
 	Session string `json:"session,omitempty"`
 	// Origin is the origin of the credential's writes, if Grant is set.
 	Origin origin.Origin `json:"origin,omitempty"`
+	// IdempotencyKey is the request's api.IdempotencyKeyHeader, if its operation accepts one.
+	IdempotencyKey string `json:"-"`
 	// OverQuota is set if the route has the limit api.LiveEvents, and the request must send no event.
 	OverQuota bool `json:"over_quota,omitempty"`
 }

@@ -90,7 +90,11 @@ func (m *Mux) Handle[In, Out any](op api.Operation[In, Out], handle Handler[In, 
 			if err := decodeInput(op.Route, r, body, &in); err != nil {
 				return err
 			}
-			out, err = handle(ctx, CallerFrom(ctx), in)
+			caller := CallerFrom(ctx)
+			if op.Route.AcceptsIdempotencyKey {
+				caller.IdempotencyKey = r.Header.Get(api.IdempotencyKeyHeader)
+			}
+			out, err = handle(ctx, caller, in)
 			return err
 		})
 		if err == nil {

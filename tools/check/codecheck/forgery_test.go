@@ -167,7 +167,7 @@ var forgeryExemptions = map[string]map[string]int{
 		"services/ingest/internal/identity/oauth/consent.go":     1,
 	},
 	"the gateway has verified the same secret, with the same function": {
-		"services/ingest/internal/identity/escrow/sign.go": 1,
+		"services/ingest/internal/automation/entrust/entrust.go": 1,
 	},
 }
 

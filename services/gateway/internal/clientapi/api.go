@@ -92,7 +92,7 @@ func New(cfg Config, deps Deps) *API {
 	a.members.Observe = deps.AccessLog.HTTP
 	a.operators.Observe = deps.AccessLog.HTTP
 	a.Mux = httpapi.NewMux(httpapi.Config{
-		Service: api.Gateway, Log: deps.Log, Meter: meter, MaxResponses: cfg.MaxRequests, Gate: a.gate,
+		Service: api.Gateway, Log: deps.Log, Meter: meter, MaxResponses: cfg.MaxRequests, Gate: a.check,
 		Observe: deps.Metrics.HTTPRequest,
 	})
 	a.Mux.Handle(api.PublishEvent, a.publish)
@@ -105,7 +105,6 @@ func New(cfg Config, deps Deps) *API {
 	a.Mux.Handle(api.MarkRead, a.markRead)
 	a.Mux.Handle(api.ReportBlob, a.reportBlob)
 	a.Mux.Handle(api.Manage, a.manage)
-	a.Mux.Handle(api.PostMessage, postMessage)
 	a.Mux.Handle(api.GetCaller, getCaller)
 	a.Mux.HandleRaw(a.mcpHandler(), api.CallMCP)
 	a.Mux.Handle(api.GetResourceMetadata, resourceMetadata)

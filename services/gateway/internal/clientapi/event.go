@@ -22,9 +22,6 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
-// idempotencyKey is the context key of a request's api.IdempotencyKeyHeader.
-type idempotencyKey struct{}
-
 // submission is the body of api.PublishEvent.
 type submission struct {
 	event *nostr.Event
@@ -96,6 +93,15 @@ func (a *API) admitEvent(
 	return owner, nil
 }
 
+// chargeMessage applies the limits on a key's events to api.PostMessage, as authorizePublisher does to a draft.
+func (a *API) chargeMessage(req request) error {
+	if err := a.Limiter.CheckHTTPEvent(req.limitKey(), time.Now()); err != nil || req.Owner.IsZero() {
+		return err
+	}
+	agent := ratelimit.Agent{Community: req.community.ID, Key: req.PubKey, Owner: req.Owner}
+	return req.client.CheckAgentEvent(agent, nostr.KindChat, time.Now())
+}
+
 // chargeEvent charges an event of the given size, in bytes, to the request's person and community.
 func (a *API) chargeEvent(req request, size int) error {
 	if err := req.client.CheckPersonEvent(req.sender(), size, time.Now()); err != nil {
@@ -130,7 +136,7 @@ func (a *API) publish(
 	// A scoped credential's event is signed anew even if it has a signature, so that it cannot lack its mark.
 	entrusted := req.Grant.IsScoped() || credential != nil && ev.Sig == (nostr.Sig{})
 	if entrusted {
-		key, _ := ctx.Value(idempotencyKey{}).(string)
+		key := c.IdempotencyKey
 		if in.undated {
 			key = cmp.Or(key, rand.Text())
 		}

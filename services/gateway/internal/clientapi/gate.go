@@ -177,6 +177,9 @@ func (a *API) authorize(ctx context.Context, route *api.Route, req *httpapi.Requ
 	default:
 		err = fmt.Errorf("the gateway cannot authorize the caller of %s", route.Pattern)
 	}
+	if err == nil && route == api.PostMessage.Route {
+		err = a.chargeMessage(a.newRequest(ctx, req.Caller))
+	}
 	if err != nil {
 		return err
 	}

@@ -2,13 +2,10 @@ package clientapi
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"io"
 	"net/http"
-	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -16,7 +13,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/mcpserver"
-	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/sdk"
@@ -28,29 +24,13 @@ const toolTimeout = 50 * time.Second
 
 var errNeedsCredential = fault.New(fault.AuthRequired, "this endpoint takes a bearer token instead of a signature")
 
-// gate is the httpapi.Gate of the gateway's own operations.
-func (a *API) gate(
-	w http.ResponseWriter, r *http.Request, route *api.Route, serve func(context.Context, []byte) error,
-) error {
-	if route.AcceptsIdempotencyKey {
-		r = r.WithContext(context.WithValue(r.Context(), idempotencyKey{}, r.Header.Get(api.IdempotencyKeyHeader)))
-	}
-	if route == api.PostMessage.Route {
-		return a.delegate(w, r, route, a.cfg.Timeout, serve)
-	}
-	return a.check(w, r, route, serve)
-}
-
-// delegate checks a request whose handler calls the API with the request's credential, through
+// delegate checks an MCP request, whose handler calls the API with the request's credential, through
 // [mcpserver.WithCredential]. Those calls need request slots, so the handler must not hold one. They are
 // anonymous if the request has only a signature.
-func (a *API) delegate(
-	w http.ResponseWriter, r *http.Request, route *api.Route, timeout time.Duration,
-	serve func(context.Context, []byte) error,
-) error {
+func (a *API) delegate(w http.ResponseWriter, r *http.Request, serve func(context.Context, []byte) error) error {
 	var caller httpapi.Caller
 	var body []byte
-	err := a.check(w, r, route, func(ctx context.Context, verified []byte) error {
+	err := a.check(w, r, api.CallMCP, func(ctx context.Context, verified []byte) error {
 		caller = httpapi.CallerFrom(ctx)
 		body = verified
 		return nil
@@ -58,15 +38,14 @@ func (a *API) delegate(
 	if err != nil {
 		return err
 	}
-	key, _ := r.Context().Value(idempotencyKey{}).(string)
-	next := loopback{router: a.Router, origin: r, idempotencyKey: cmp.Or(key, rand.Text())}
+	next := loopback{router: a.Router, origin: r, idempotencyKey: rand.Text()}
 	call := &toolCall{api: a, quotaOwner: caller.QuotaOwner(), size: int64(len(body)), next: next}
 	if err := call.start(); err != nil {
 		return err
 	}
 	defer call.end()
 	// This fails only if the connection is closed.
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout + a.cfg.Timeout))
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(toolTimeout + a.cfg.Timeout))
 	cfg := sdk.Config{URL: caller.BaseURL(), Issuer: caller.PubKey, Transport: call}
 	rights := mcpserver.Rights{Grant: caller.Grant}
 	if credential, ok := r.Context().Value(credentialKey{}).(*authz.Credential); ok {
@@ -75,7 +54,7 @@ func (a *API) delegate(
 	}
 	relay := sdk.New(cfg)
 	defer relay.Close()
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	ctx, cancel := context.WithTimeout(r.Context(), toolTimeout)
 	defer cancel()
 	return serve(mcpserver.WithCredential(ctx, relay, rights), body)
 }
@@ -89,7 +68,7 @@ func (a *API) mcpHandler() httpapi.RawHandler {
 		DisableLocalhostProtection: true,
 	})
 	return func(w http.ResponseWriter, r *http.Request) error {
-		err := a.delegate(w, r, api.CallMCP, toolTimeout, func(ctx context.Context, body []byte) error {
+		err := a.delegate(w, r, func(ctx context.Context, body []byte) error {
 			switch {
 			case httpapi.CallerFrom(ctx).Grant == nil:
 				return errNeedsCredential
@@ -110,41 +89,4 @@ func (a *API) mcpHandler() httpapi.RawHandler {
 		a.Metrics.HTTPRequest(r.Context(), err)
 		return err
 	}
-}
-
-func postMessage(ctx context.Context, c httpapi.Caller, in api.MessageRequest) (out api.PostedMessage, err error) {
-	if c.Grant == nil {
-		return out, errNeedsCredential
-	}
-	out.ID, err = mcpserver.Post(ctx, in)
-	return out, asFault(err)
-}
-
-// errorClass pairs one of the SDK's classes of errors with its reason.
-type errorClass struct {
-	class  error
-	reason fault.Reason
-}
-
-var errorClasses = []errorClass{
-	{client.ErrAuth, fault.AuthRequired},
-	{sdk.ErrDenied, fault.Restricted},
-	{sdk.ErrNotFound, fault.NotFound},
-	{sdk.ErrRateLimited, fault.RateLimited},
-	{sdk.ErrInvalid, fault.Invalid},
-}
-
-// asFault passes an error of the SDK on to the client.
-func asFault(err error) error {
-	if err == nil {
-		return nil
-	}
-	i := slices.IndexFunc(errorClasses, func(c errorClass) bool { return errors.Is(err, c.class) })
-	if i < 0 {
-		return fault.Wrap(fault.Overloaded, "", err)
-	}
-	if rejected, ok := errors.AsType[*client.RejectedError](err); ok {
-		return fault.New(errorClasses[i].reason, rejected.Message).WithCode(rejected.Code).After(client.RetryAfter(err))
-	}
-	return fault.New(errorClasses[i].reason, err.Error())
 }

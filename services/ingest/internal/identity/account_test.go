@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/entrust"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
@@ -220,14 +221,8 @@ func testSignEvent(t *testing.T, f *company) {
 	token, err := f.Credentials.CreateToken(t.Context(), f.Caller("owner"),
 		api.TokenRequest{Name: "ci", Grant: api.Grant{Scopes: []string{api.ScopeMessagesWrite}}})
 	require.NoError(t, err)
-	s := &escrow.Server{
-		Server: &credential.Server{DB: f.Events, Now: time.Now}, EscrowedKey: f.people.EscrowedKey,
-		Check: func(sub policy.Submission, ev *nostr.Event) (*policy.ValidatedEvent, policy.Verdict) {
-			sub.Principal = []nostr.PubKey{ev.PubKey}
-			sub.Raw = ev.AppendJSON(nil)
-			return policy.Check(sub, ev, policy.Limits{Content: 5, Commands: storetest.Parser()}, time.Now())
-		},
-	}
+	f.Signer.Limits.Content = 5
+	s := &entrust.Server{Server: f.Credentials, Signer: f.Signer, Accounts: f.people}
 	chat := func(text string) *nostr.Event { return f.Chat("owner", "lobby", text).Event }
 	sign := func(secret string, ev *nostr.Event) error {
 		_, err := s.SignEvent(t.Context(),
@@ -237,9 +232,12 @@ func testSignEvent(t *testing.T, f *company) {
 	hello := chat("hello")
 	require.ErrorContains(t, sign(token.Secret, hello), policy.NoKey.Message)
 	s.RelayKey = nostrtest.Key("relay")
-	s.Limits = wire.Limits{Tags: len(hello.Tags)}
-	require.ErrorContains(t, sign(token.Secret, hello), "tags", "the relay adds some")
-	s.Limits = wire.DefaultLimits()
+	full := chat("hello")
+	for len(full.Tags) < wire.DefaultLimits().Tags {
+		full.Tags = append(full.Tags, nostr.Tag{"k", "9"})
+	}
+	full.ID = full.ComputeID()
+	require.ErrorContains(t, sign(token.Secret, full), "tags", "the relay adds some")
 	require.ErrorIs(t, sign(token.Secret+"x", hello), credential.ErrEnded)
 	require.ErrorContains(t, sign(token.Secret, chat("hello!")), "content exceeds")
 	require.NoError(t, sign(token.Secret, hello))

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -35,6 +36,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -69,6 +71,7 @@ type Fixture struct {
 	Groups       *groups.Store
 	Huddles      *huddle.Server
 	Credentials  *credential.Server
+	Signer       *signer.Signer
 	Agents       *agents.Server
 
 	pool *pgxpool.Pool
@@ -102,6 +105,10 @@ func (f *Fixture) build() {
 	groups.Register(f.Commands)
 	f.Huddles = &huddle.Server{DB: f.Events}
 	f.Credentials = &credential.Server{DB: f.Events, Now: time.Now}
+	f.Signer = &signer.Signer{
+		DB: f.Events, Limits: policy.Limits{Commands: f.Commands}, Now: time.Now, Submit: f.submit,
+		MaxBytes: func() int { return wire.DefaultLimits().Frame },
+	}
 	f.buildAgents()
 }
 
@@ -110,14 +117,21 @@ func (f *Fixture) buildAgents() {
 	require.NoError(f.T, err)
 	f.Agents = agents.New(agents.Config{
 		DB: f.Events, Credentials: f.Credentials, Keys: account.New(f.Events, keyring), MaxAgents: maxAgents,
-		Limits: policy.Limits{Commands: f.Commands}, Broadcast: f.authorize,
-		Turns: noop.Int64Counter{}, Approvals: noop.Int64Counter{}, ModelTokens: noop.Int64Counter{},
+		Signer: f.Signer,
+		Turns:  noop.Int64Counter{}, Approvals: noop.Int64Counter{}, ModelTokens: noop.Int64Counter{},
 	})
 	f.Agents.Register(f.Commands)
 }
 
-// authorize returns the verdict on an ephemeral event. A Fixture has no subscribers to deliver it to.
-func (f *Fixture) authorize(ctx context.Context, ve *policy.ValidatedEvent) policy.Verdict {
+// submit stands in for the queues. An ephemeral event is only authorized, because a Fixture has no subscribers.
+func (f *Fixture) submit(ctx context.Context, ve *policy.ValidatedEvent) policy.Verdict {
+	if !ve.Event.Kind.IsEphemeral() {
+		result, err := f.Events.Commit(ctx, []*policy.ValidatedEvent{ve})
+		if err != nil {
+			return policy.Overloaded
+		}
+		return result.Verdicts[0]
+	}
 	state, err := f.Events.ReadState(ctx, []*policy.ValidatedEvent{ve})
 	if err != nil {
 		return policy.Overloaded

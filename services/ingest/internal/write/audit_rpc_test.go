@@ -60,6 +60,7 @@ var unaudited = map[string]string{
 	"LeaveHuddle": "kind 48102 records it",
 	"RenewHuddle": "leases are ephemeral",
 
+	api.PostMessage.Route.Pattern:      "the event is audited when it is published",
 	api.StartSession.Route.Pattern:     "covered by e2e.TestSessions",
 	api.EndSession.Route.Pattern:       "covered by e2e.TestSessions",
 	api.RevokeTokens.Route.Pattern:     "audited like RevokeToken",

@@ -34,6 +34,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -152,12 +153,9 @@ type Config struct {
 	DB          *events.Store
 	Credentials *credential.Server
 	Keys        *account.Store
-	// Limits applies to the agents' events.
-	Limits policy.Limits
+	Signer      *signer.Signer
 	// MaxAgents is the maximum number of agents per owner.
 	MaxAgents int
-	// Broadcast delivers an ephemeral event, if it can.
-	Broadcast func(context.Context, *policy.ValidatedEvent) policy.Verdict
 	// Draining is closed to end the requests that wait.
 	Draining <-chan struct{}
 	// Turns counts ended turns, Approvals settled approvals, and ModelTokens the reported tokens.

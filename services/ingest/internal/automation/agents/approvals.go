@@ -149,7 +149,7 @@ func (s *Server) hold(
 	}
 	// The channel's rules apply only after a grant. They would tell the turn about channels that it cannot read.
 	sub := policy.Submission{Community: t.Community, Principal: []nostr.PubKey{t.Agent}}
-	ve, v := policy.Check(sub, ev, s.Limits, time.Now())
+	ve, v := policy.Check(sub, ev, s.Signer.Limits, time.Now())
 	if v.Accepted() {
 		v = ve.CheckStrict(false)
 	}

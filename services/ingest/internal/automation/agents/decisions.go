@@ -23,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -147,11 +148,9 @@ func (s *Server) apply(ctx context.Context, community tenant.ID, d *decided) err
 		}
 		return err
 	}
-	limits := s.Limits
-	limits.Skew = 0 // hold has checked its time
 	committed := false
 	ctx = origin.With(ctx, credential.TurnOrigin(d.Origin, d.Turn, d.Asker, d.Agent))
-	result, err := s.commit(ctx, community, d.Agent, ev, limits, func(tx *txn.Tx, v policy.Verdict) error {
+	with := func(tx *txn.Tx, v policy.Verdict) error {
 		if !d.matchesDestination(tx, ev) {
 			return errDestinationChanged
 		}
@@ -160,7 +159,9 @@ func (s *Server) apply(ctx context.Context, community tenant.ID, d *decided) err
 		}
 		committed = true
 		return record(tx, granted, v.Message)
-	})
+	}
+	// hold has checked the event's time.
+	result, err := s.publish(ctx, d.Agent, signer.Write{Community: community, Event: ev, AnyAge: true, With: with})
 	outcome := granted
 	switch {
 	case isRejection(err):

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -29,8 +30,6 @@ FROM ingest.hosted_agents a WHERE a.community_id = $1 AND `+isProfileDue,
 
 var sqlProfilePublished = stmt.Exec3[tenant.ID, nostr.PubKey, int64](`
 UPDATE ingest.hosted_agents SET profile_due = false WHERE community_id = $1 AND pubkey = $2 AND profile_at = $3`)
-
-func unconditional(*txn.Tx, policy.Verdict) error { return nil }
 
 // reply returns the answer to t's prompt, which also tags named.
 func (t *turn) reply(text string, named []nostr.PubKey, outcome notice) *nostr.Event {
@@ -75,7 +74,7 @@ func (s *Server) postNotice(ctx context.Context, t *turn) error {
 		return err
 	}
 	reply := t.reply(noticeTexts[t.Notice], nil, t.Notice)
-	_, err = s.commit(t.acting(ctx), t.Community, t.Agent, reply, s.Limits, func(tx *txn.Tx, _ policy.Verdict) error {
+	with := func(tx *txn.Tx, _ policy.Verdict) error {
 		if !t.isIn(tx) {
 			return errForbidden
 		}
@@ -83,7 +82,8 @@ func (s *Server) postNotice(ctx context.Context, t *turn) error {
 			return err
 		}
 		return t.record(ctx, tx, reply.ID, t.Notice.state())
-	})
+	}
+	_, err = s.publish(t.acting(ctx), t.Agent, signer.Write{Community: t.Community, Event: reply, With: with})
 	if isRejection(err) || err == nil && !ended {
 		_, err = s.DB.ModifyActive(ctx, t.Community, t.Agent, end)
 	}
@@ -109,10 +109,10 @@ func (s *Server) publishMetric(ctx context.Context, t *turn, in api.TurnResult) 
 	if err != nil {
 		return
 	}
-	_, _ = s.commit(ctx, t.Community, t.Agent, &nostr.Event{
+	_, _ = s.publish(ctx, t.Agent, signer.Write{Community: t.Community, Event: &nostr.Event{
 		Kind: nostr.KindTurnMetric, CreatedAt: now.Unix(), Content: content,
 		Tags: nostr.Tags{{"p", t.Owner.String()}, {"agent", t.Agent.String()}},
-	}, s.Limits, unconditional)
+	}})
 }
 
 // profile is a row of sqlDueProfiles.
@@ -151,7 +151,7 @@ func (s *Server) publishProfiles(ctx context.Context, community tenant.ID) error
 	}
 	for _, p := range profiles {
 		for _, ev := range p.events() {
-			_, err := s.commit(ctx, community, p.Agent, ev, s.Limits, unconditional)
+			_, err := s.publish(ctx, p.Agent, signer.Write{Community: community, Event: ev})
 			if err != nil && !isRejection(err) {
 				return fmt.Errorf("publish agent's profile: %w", err)
 			}

@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -130,14 +131,16 @@ func (s *Server) showProgress(ctx context.Context, t *turn, state string) policy
 	if state != t.openState() {
 		status.TurnProgress = api.TurnProgress{}
 	}
-	c, err := s.sign(ctx, t.Community, t.Agent, &nostr.Event{
+	_, err := s.publish(ctx, t.Agent, signer.Write{Community: t.Community, Event: &nostr.Event{
 		Kind: nostr.KindTurnProgress, CreatedAt: time.Now().Unix(), Content: encode(status),
 		Tags: nostr.Tags{{"h", t.H}, {"e", t.Thread.String()}},
-	}, s.Limits)
-	if err != nil {
+	}})
+	if rejected, ok := errors.AsType[*txn.RejectedError](err); ok {
+		return rejected.Verdict
+	} else if err != nil {
 		return policy.Undelivered
 	}
-	return s.Broadcast(ctx, c)
+	return policy.Verdict{}
 }
 
 // showQueued announces the turns of p's message that no harness is working on. It is best effort.

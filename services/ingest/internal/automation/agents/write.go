@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -14,12 +13,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -145,7 +144,7 @@ func (t *turn) acting(ctx context.Context) context.Context {
 
 // commitInTurn stores ev and fn's changes if t permits it.
 func (s *Server) commitInTurn(ctx context.Context, t *turn, ev *nostr.Event, fn func(*txn.Tx) error) (string, error) {
-	return s.commit(t.acting(ctx), t.Community, t.Agent, ev, s.Limits, func(tx *txn.Tx, _ policy.Verdict) error {
+	with := func(tx *txn.Tx, _ policy.Verdict) error {
 		if !t.isIn(tx) {
 			return errForbidden
 		}
@@ -153,24 +152,17 @@ func (s *Server) commitInTurn(ctx context.Context, t *turn, ev *nostr.Event, fn 
 			return err
 		}
 		return fn(tx)
-	})
+	}
+	return s.publish(t.acting(ctx), t.Agent, signer.Write{Community: t.Community, Event: ev, With: with})
 }
 
-// commit signs ev with an agent's key, and stores it and fn's changes together. The agent's ordinary
-// permissions apply. A duplicate succeeds without calling fn. It returns the text of the OK message.
-func (s *Server) commit(
-	ctx context.Context, community tenant.ID, agent nostr.PubKey, ev *nostr.Event, limits policy.Limits,
-	fn func(*txn.Tx, policy.Verdict) error,
-) (string, error) {
-	c, err := s.sign(ctx, community, agent, ev, limits)
-	if err != nil {
+// publish completes w with an agent's key and the origin in ctx, and publishes it.
+func (s *Server) publish(ctx context.Context, agent nostr.PubKey, w signer.Write) (_ string, err error) {
+	if w.Key, err = s.key(ctx, w.Community, agent); err != nil {
 		return "", err
 	}
-	v, err := s.DB.CommitWith(ctx, c, fn)
-	if err == nil && !fault.Succeeded(v.Reason) {
-		return "", v.Fault(nil)
-	}
-	return fault.FrameText(v.Reason, v.Message), err
+	w.Origin = origin.From(ctx)
+	return s.Signer.Publish(ctx, w)
 }
 
 func (s *Server) key(ctx context.Context, community tenant.ID, agent nostr.PubKey) (key *nostr.SecretKey, err error) {
@@ -182,28 +174,6 @@ func (s *Server) key(ctx context.Context, community tenant.ID, agent nostr.PubKe
 		return nil, errNoAgent
 	}
 	return key, err
-}
-
-func (s *Server) sign(
-	ctx context.Context, community tenant.ID, agent nostr.PubKey, ev *nostr.Event, limits policy.Limits,
-) (*policy.ValidatedEvent, error) {
-	key, err := s.key(ctx, community, agent)
-	if err != nil {
-		return nil, err
-	}
-	if err := ev.Sign(key); err != nil {
-		return nil, fault.New(fault.Invalid, err.Error())
-	}
-	sub := policy.Submission{Community: community, Principal: []nostr.PubKey{agent}, Raw: ev.AppendJSON(nil)}
-	sub.Origin = origin.From(ctx)
-	if _, err := wire.DecodeEvent(sub.Raw, wire.DefaultLimits()); err != nil { // clients must be able to read it
-		return nil, fault.New(fault.Invalid, err.Error())
-	}
-	ve, v := policy.Check(sub, ev, limits, time.Now())
-	if !v.Accepted() {
-		return nil, v.Fault(nil)
-	}
-	return ve, nil
 }
 
 // isRejection reports whether err is the relay's final answer to an event.

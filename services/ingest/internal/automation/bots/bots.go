@@ -37,7 +37,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
-	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -92,10 +92,7 @@ type Server struct {
 	DB          *events.Store
 	Credentials *credential.Server
 	Keys        *account.Store
-	// Limits applies to the bots' events.
-	Limits policy.Limits
-	// Submit commits an event through the ordinary queue.
-	Submit func(context.Context, *policy.ValidatedEvent) policy.Verdict
+	Signer      *signer.Signer
 	// Mentions has the policy MentionRates.
 	Mentions *limit.Shares
 }

@@ -17,12 +17,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/text/mrkdwn"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
-	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -51,33 +49,20 @@ WHERE community_id = @community AND target_id = @target AND pubkey = @bot AND em
 func (c *slackCall) publish(ctx context.Context, ev *nostr.Event) (string, error) {
 	ev.PubKey = c.caller.PubKey
 	ev.CreatedAt = time.Now().Unix()
-	if err := c.caller.Grant.CheckPublish(ev); err != nil {
-		return "", fault.New(fault.Restricted, err.Error())
+	if !kind.IsMessage(ev.Kind) {
+		ev.Tags = append(ev.Tags, nostr.NonceTag())
 	}
-	if hasText(ev.Kind) {
-		ev.Tags = append(ev.Tags, c.links...)
-	}
+	token := api.Token{ID: c.caller.Credential, Issuer: ev.PubKey, Grant: *c.caller.Grant}
 	var request *credential.Request
-	sent := ev.Tags
 	err := c.read(ctx, func(r txn.Reader) (err error) {
-		ev.Tags = slices.Clone(sent) // an earlier attempt may have added some
-		h, _ := ev.Channel()
-		token := api.Token{ID: c.caller.Credential, Issuer: ev.PubKey, Grant: api.Grant{Channels: []string{h}}}
-		if err := credential.CheckFiles(ctx, r, token, ev); err != nil {
-			return err
-		}
-		if !kind.IsMessage(ev.Kind) {
-			ev.Tags = append(ev.Tags, nostr.NonceTag())
-			return nil
-		}
-		if err := names.TagMentions(ctx, r, ev); err != nil {
-			return err
-		}
-		request, err = c.Credentials.NewRequest(ctx, r, token.ID, []byte(cmp.Or(c.key, rand.Text())))
+		request, err = c.Credentials.Admit(ctx, r, token, ev, cmp.Or(c.key, rand.Text()))
 		return err
 	})
 	if err != nil {
 		return "", err
+	}
+	if hasText(ev.Kind) {
+		ev.Tags = append(ev.Tags, c.links...)
 	}
 	message, err := c.Write(ctx, c.caller.Community, ev, request)
 	if repeated, ok := errors.AsType[*credential.RepeatedError](err); ok {

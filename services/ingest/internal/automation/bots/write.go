@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -15,11 +14,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -123,12 +122,14 @@ func (s *Server) Write(
 	}
 	limited := s.limitMentions(ctx, community, ch, ev)
 	post.Complete(ev)
-	message, err := s.commit(ctx, community, ev, func(tx *txn.Tx) error {
-		if ev.Kind == nostr.KindPutUser {
-			return checkInvite(ctx, tx, ev)
-		}
-		return post.Record(ctx, tx, ev)
-	})
+	var with func(*txn.Tx, policy.Verdict) error
+	switch {
+	case ev.Kind == nostr.KindPutUser:
+		with = func(tx *txn.Tx, _ policy.Verdict) error { return checkInvite(ctx, tx, ev) }
+	case post != nil:
+		with = func(tx *txn.Tx, _ policy.Verdict) error { return post.Record(ctx, tx, ev) }
+	}
+	message, err := s.commit(ctx, community, ev, with)
 	if limited && err == nil {
 		return mentionsLimited, nil
 	}
@@ -212,57 +213,19 @@ func checkInvite(ctx context.Context, tx *txn.Tx, ev *nostr.Event) error {
 	return err
 }
 
-// commit signs ev with the key of its author, a bot, and stores it with the origin in ctx. fn, which may be nil, runs
-// in the same transaction, except for a deletion. It returns the text of the OK message. A rejection is a
-// *txn.RejectedError.
+// commit publishes ev with the key of its author, a bot, and the origin in ctx. with is as in signer.Write.
 func (s *Server) commit(
-	ctx context.Context, community tenant.ID, ev *nostr.Event, fn func(*txn.Tx) error,
+	ctx context.Context, community tenant.ID, ev *nostr.Event, with func(*txn.Tx, policy.Verdict) error,
 ) (string, error) {
-	ve, err := s.sign(ctx, community, ev)
-	if err != nil {
-		return "", err
-	}
-	var v policy.Verdict
-	if ev.Kind == nostr.KindDeletion {
-		v = s.Submit(ctx, ve)
-	} else {
-		v, err = s.DB.CommitWith(ctx, ve, func(tx *txn.Tx, _ policy.Verdict) error {
-			if fn == nil {
-				return nil
-			}
-			return fn(tx)
-		})
-	}
-	if err == nil && !fault.Succeeded(v.Reason) {
-		return "", &txn.RejectedError{Verdict: v}
-	}
-	return fault.FrameText(v.Reason, v.Message), err
-}
-
-func (s *Server) sign(ctx context.Context, community tenant.ID, ev *nostr.Event) (*policy.ValidatedEvent, error) {
-	var key *nostr.SecretKey
+	w := signer.Write{Community: community, Event: ev, Origin: origin.From(ctx), With: with}
 	err := s.DB.Precheck(ctx, community, ev.PubKey, func(r txn.Reader) (err error) {
-		key, err = s.Keys.AgentKey(ctx, r, ev.PubKey)
+		w.Key, err = s.Keys.AgentKey(ctx, r, ev.PubKey)
 		return err
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
-		return nil, errNoBot
+		return "", errNoBot
 	} else if err != nil {
-		return nil, err
+		return "", err
 	}
-	if err := ev.Sign(key); err != nil {
-		return nil, fault.New(fault.Invalid, err.Error())
-	}
-	sub := policy.Submission{
-		Community: community, Principal: []nostr.PubKey{ev.PubKey}, Raw: ev.AppendJSON(nil), Origin: origin.From(ctx),
-	}
-	if _, err := wire.DecodeEvent(sub.Raw, wire.DefaultLimits()); err != nil { // clients must be able to read it
-		return nil, fault.New(fault.Invalid, err.Error())
-	}
-	ve, v := policy.Check(sub, ev, s.Limits, time.Now())
-	if !v.Accepted() {
-		return nil, &txn.RejectedError{Verdict: v}
-	}
-	ve.Origin = sub.Origin // Check drops a session of another key, but this one has caused the event
-	return ve, nil
+	return s.Signer.Publish(ctx, w)
 }

@@ -57,15 +57,15 @@ type Request struct {
 	createdAt  int64
 }
 
-// NewRequest returns the request with an idempotency key from the credential with the given ID.
-func (s *Server) NewRequest(ctx context.Context, r txn.Reader, id string, key []byte) (*Request, error) {
+// newRequest returns the request with an idempotency key from the credential with the given ID.
+func (s *Server) newRequest(ctx context.Context, r txn.Reader, id, key string) (*Request, error) {
 	last, err := sqlLastMessageAt(r.Community, id).One(ctx, r.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("read the time of the last message: %w", err)
 	}
 	return &Request{
 		credential: id,
-		key:        sha256.Sum256(append([]byte(id+":"), key...)),
+		key:        sha256.Sum256([]byte(id + ":" + key)),
 		createdAt:  nostr.NextMessageTime(last, s.Now().Unix()),
 	}, nil
 }

@@ -12,20 +12,19 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
-	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
-	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 var sqlAllowsExport = stmt.Query1[tenant.ID, bool](`SELECT key_export FROM ingest.communities WHERE id = $1`)
 
 var (
-	errKeyNotHeld = fault.New(fault.Restricted, "the relay does not hold your key, so it cannot sign for you").
+	// ErrKeyNotHeld refuses to use the key of a person who holds it themselves.
+	ErrKeyNotHeld = fault.New(fault.Restricted, "the relay does not hold your key, so it cannot sign for you").
 			WithCode(errcode.KeyNotHeld)
 	errExportOff = fault.New(fault.Restricted,
 		"this community does not allow exporting keys; an owner can turn on key_export").WithCode(errcode.KeyExportDisabled)
@@ -33,25 +32,12 @@ var (
 			WithCode(errcode.RecentSignInRequired)
 )
 
-// Server serves the operations on escrowed keys, and completes ingestv1.TokenServiceServer. It is safe for
-// concurrent use.
+// Server serves the operations on escrowed keys. It is safe for concurrent use.
 type Server struct {
 	*credential.Server
 
-	// Limits applies to the events that SignEvent decodes.
-	Limits wire.Limits
 	// EscrowedKey returns the key that the relay holds for a user, or nil if it holds none.
 	EscrowedKey func(context.Context, txn.Reader, nostr.PubKey) (*nostr.SecretKey, error)
-	// WriteInTurn commits, holds or rejects an unsigned event from the turn with the given ID.
-	WriteInTurn func(
-		ctx context.Context, community tenant.ID, turn string, ev *nostr.Event, request *credential.Request,
-	) (message string, err error)
-	// WriteAsBot commits or rejects an unsigned event from a bot's token.
-	WriteAsBot func(context.Context, tenant.ID, *nostr.Event, *credential.Request) (message string, err error)
-	// RelayKey signs an assistant's message for a user whose key the relay does not hold. It can be nil.
-	RelayKey *nostr.SecretKey
-	// Check validates an event that ingest has signed.
-	Check func(policy.Submission, *nostr.Event) (*policy.ValidatedEvent, policy.Verdict)
 }
 
 // Handle registers the operations on escrowed keys.
@@ -62,11 +48,11 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	m.Handle(api.ExportKey, s.export)
 }
 
-// heldKey returns the escrowed key of user, or errKeyNotHeld.
+// heldKey returns the escrowed key of user, or ErrKeyNotHeld.
 func (s *Server) heldKey(ctx context.Context, r txn.Reader, user nostr.PubKey) (*nostr.SecretKey, error) {
 	key, err := s.EscrowedKey(ctx, r, user)
 	if err == nil && key == nil {
-		return nil, errKeyNotHeld
+		return nil, ErrKeyNotHeld
 	}
 	return key, err
 }
