@@ -883,7 +883,7 @@ paths:
       operationId: PostMessage
       tags: [message]
       summary: Posts a message in a channel
-      description: 'A channel''s name and a reply also need the scope messages:read. Caller: member.'
+      description: 'A channel''s name and a reply also need the scope messages:read. Caller: member. Maximum body: 512 KiB.'
       security:
         - {nip98: []}
         - {apiToken: [account]}

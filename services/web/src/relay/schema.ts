@@ -967,7 +967,7 @@ export interface paths {
         put?: never;
         /**
          * Posts a message in a channel
-         * @description A channel's name and a reply also need the scope messages:read. Caller: member.
+         * @description A channel's name and a reply also need the scope messages:read. Caller: member. Maximum body: 512 KiB.
          */
         post: operations["PostMessage"];
         delete?: never;
