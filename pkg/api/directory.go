@@ -111,7 +111,7 @@ func (q *ChannelMemberQuery) Validate() error {
 type Channel struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
-	// Type is stream, forum, workflow or dm.
+	// Type is stream, forum, workflow, dm or system. A system channel is listed only if the query has its ID.
 	Type     string `json:"type"`
 	About    string `json:"about,omitempty"`
 	Topic    string `json:"topic,omitempty"`

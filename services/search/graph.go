@@ -11,6 +11,7 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/graph"
+	"github.com/apiary-relay/apiary/services/search/internal/plan"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
@@ -59,7 +60,11 @@ func (s *Service) graphFetch(ctx context.Context, r access.Reader) graph.Fetch {
 		if budget <= 0 {
 			return nil, true, nil
 		}
-		stored, size, err := s.fetch(ctx, r, f, maxGraphEvents, budget)
+		p, ok := plan.Rows(f, r, maxGraphEvents, budget)
+		if !ok {
+			return nil, false, nil
+		}
+		stored, size, err := s.fetch(ctx, r, p)
 		incomplete := store.IsIncomplete(err)
 		if err != nil && !incomplete {
 			return nil, false, err

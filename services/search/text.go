@@ -119,11 +119,15 @@ func (s *Service) loadHits(
 	ctx context.Context, r access.Reader, page []store.Hit,
 ) ([]store.Hit, map[nostr.ID][]byte, error) {
 	for ; ; page = page[:len(page)/2] {
-		var f nostr.Filter
+		var ids []nostr.ID
 		for _, h := range page {
-			f.IDs = append(f.IDs, h.ID, h.Edit)
+			ids = append(ids, h.ID, h.Edit)
 		}
-		events, size, err := s.fetch(ctx, r, &f, len(f.IDs), maxHitBytes)
+		p, ok := plan.Found(ids, r, maxHitBytes)
+		if !ok {
+			return page, nil, nil
+		}
+		events, size, err := s.fetch(ctx, r, p)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -137,15 +141,11 @@ func (s *Service) loadHits(
 	}
 }
 
-// fetch runs plan.Rows for one filter, and returns the events and their total size. It also returns them with an
+// fetch runs one plan from plan.Rows, and returns the events and their total size. It also returns them with an
 // error from store.Incomplete.
 func (s *Service) fetch(
-	ctx context.Context, r access.Reader, f *nostr.Filter, limit int, maxBytes int64,
+	ctx context.Context, r access.Reader, p plan.Plan,
 ) (events []store.Event, size int64, err error) {
-	p, ok := plan.Rows(f, r, limit, maxBytes)
-	if !ok {
-		return nil, 0, nil
-	}
 	_, results, err := s.store.Query(ctx, r, nil, []plan.Plan{p}, s.metrics.queryObserver(ctx))
 	events = slices.Concat(results...)
 	for i := range events {

@@ -119,7 +119,7 @@ func (s *Service) rankedHits(
 
 // planHits plans a query for the events of hits. It returns false if there are none.
 func planHits(hits []store.Hit, r access.Reader) (plan.Plan, bool) {
-	return plan.Rows(&nostr.Filter{IDs: idsOf(hits)}, r, len(hits), math.MaxInt64)
+	return plan.Found(idsOf(hits), r, math.MaxInt64)
 }
 
 func idsOf(hits []store.Hit) []nostr.ID {

@@ -30,8 +30,13 @@ func (s *Service) reserveUnlisted(
 		list := &nostr.Event{Kind: nostr.KindChannelMembers, PubKey: u.Signer, CreatedAt: r.Now, Tags: nostr.Tags{
 			{"d", u.Channel}, {"h", u.Channel}, {"p", u.Member.String()},
 		}}
+		list.Tags = append(list.Tags, nostr.Tag{"t", u.Type}, nostr.Tag{"P", u.Creator.String()})
+		for _, label := range u.Labels {
+			list.Tags = append(list.Tags, nostr.Tag{"t", label})
+		}
+		needed := access.ReachFor(list, u.Type == access.SystemType)
 		for _, f := range asking {
-			if s.limit(f) > 0 && f.Match(list) {
+			if s.limit(f) > 0 && f.Match(list) && access.ReachOf(f).Has(needed) {
 				f.Limit = new(s.limit(f) - 1)
 				channels = append(channels, u.Channel)
 			}

@@ -67,10 +67,10 @@ func testLaterBuzzRequests(t *testing.T, c *e2e.Cluster) {
 		return alice.Publish(alice.Sign(nostrtest.Kind(nostr.KindEditMetadata), in, nostrtest.Tag("name", h),
 			nostrtest.Tag(tag...)))
 	}
-	for _, tag := range [][]string{{"join_role", "guest"}, {"t", "label"}, {"unlisted", "true"}, {"auto_join", "true"}} {
+	for _, tag := range [][]string{{"join_role", "guest"}, {"unlisted", "true"}, {"auto_join", "true"}} {
 		require.Regexp(t, "^invalid: ", edit(tag...).Message, tag)
 	}
-	for _, tag := range [][]string{{"join_role", "member"}, {"t", "stream"}, {"d", h}} {
+	for _, tag := range [][]string{{"join_role", "member"}, {"t", "label"}, {"d", h}} {
 		require.Empty(t, edit(tag...).Message, tag)
 	}
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"slices"
+	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/negentropy"
@@ -120,6 +121,13 @@ var socketReadRows = []row{
 		prepare: onSocket(func(s *socket) bool { return mentions(s.query(`{"kinds":[39000]}`), sceneWord) }),
 	},
 	{
+		name: "channels by creator and type", covers: []string{"REQ"}, needs: readData,
+		prepare: onSocket(func(s *socket) bool {
+			creator := nostrtest.PubKey(s.key("owner")).String()
+			return mentions(s.query(`{"kinds":[39000],"#P":["`+creator+`"],"#t":["stream","system"]}`), sceneWord)
+		}),
+	},
+	{
 		name: "pin list", covers: []string{"REQ"}, needs: readData,
 		prepare: onSocket((*socket).readsPin),
 	},
@@ -229,6 +237,19 @@ var socketWriteRows = []row{
 	{
 		name: "create a channel", covers: []string{"EVENT"}, needs: post | roam,
 		prepare: onSocket(func(s *socket) bool { return s.publish(nostr.KindCreateChannel, nostrtest.Channel(rand.Text())) }),
+	},
+	{
+		name: "create a system channel with a first member", covers: []string{"EVENT"}, needs: post | roam,
+		prepare: onSocket(func(s *socket) bool {
+			return s.publish(nostr.KindCreateChannel, nostrtest.Channel(rand.Text()), nostrtest.Tag("channel_type", "system"),
+				nostrtest.Tag("p", s.targetOwner().cfg.Key.PubKey().String()))
+		}),
+	},
+	{
+		name: "label the channel", covers: []string{"EVENT"}, needs: post | manageChannel,
+		prepare: onSocket(func(s *socket) bool {
+			return s.publish(nostr.KindEditMetadata, s.inChannel(), nostrtest.Tag("t", strings.ToLower(rand.Text())))
+		}),
 	},
 	{
 		name: "rename the channel", covers: []string{"EVENT"}, needs: post | manageChannel,

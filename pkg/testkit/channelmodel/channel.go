@@ -59,8 +59,8 @@ func (c *Channel) State(h string) map[nostr.Kind]nostr.Tags {
 	if c.Archived {
 		meta = append(meta, nostr.Tag{"archived", "true"})
 	}
-	admins := nostr.Tags{{"d", h}}
-	members := nostr.Tags{{"d", h}}
+	admins := nostr.Tags{{"d", h}, {"t", "stream"}}
+	members := nostr.Tags{{"d", h}, {"t", "stream"}}
 	for key, role := range c.Roles {
 		members = append(members, nostr.Tag{"p", key, "", role})
 		if role == owner || role == admin {
@@ -74,9 +74,12 @@ func (c *Channel) State(h string) map[nostr.Kind]nostr.Tags {
 	}
 }
 
-// Sorted returns a sorted copy of tags without role tags, for comparison with State.
+// Sorted returns a sorted copy of tags for comparison with State. It omits the tags that no command changes:
+// the roles, the creator and the time of creation.
 func Sorted(tags nostr.Tags) nostr.Tags {
-	list := slices.DeleteFunc(slices.Clone(tags), func(t nostr.Tag) bool { return t[0] == "role" })
+	list := slices.DeleteFunc(slices.Clone(tags), func(t nostr.Tag) bool {
+		return t[0] == "role" || t[0] == "P" || t[0] == "created_at"
+	})
 	slices.SortFunc(list, slices.Compare[nostr.Tag])
 	return list
 }

@@ -28,7 +28,8 @@ SELECT e.community_id, e.seq, e.id, e.committed_at, e.in_thread, e.body,
 FROM workflow.live_events e
 CROSS JOIN LATERAL (
     SELECT ch.id, ch.h, ch.name, ch.type FROM ingest.channels ch
-    WHERE ch.community_id = e.community_id AND ch.id = e.channel_id OFFSET 0) AS ch
+    WHERE ch.community_id = e.community_id AND ch.id = e.channel_id
+        AND ch.type IS DISTINCT FROM 'system' OFFSET 0) AS ch -- as in access.ReachedChannel
 -- Adding 0 keeps the planner from choosing the index on kind.
 WHERE e.kind + 0 IN (9, 40002, 40008, 45001, 45003, 46010, 48100, 40003) AND NOT e.imported
     AND e.committed_at > now() - interval '7 days';

@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
+	rules "github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -126,9 +127,12 @@ func newEvent(decoded *nostr.Event, envelope *commonv1.Envelope, r *logRange) *e
 func (f *feed) match(ctx context.Context, t *topic, e *event) []*member {
 	started := time.Now()
 	var found []*member
-	if e.subject != e.PubKey {
+	switch {
+	case e.subject != e.PubKey:
 		found = t.index.MatchWithSubject(e.Event, e.subject, nil)
-	} else {
+	case t == f.topics[""]: // the filters of any other topic name its channel
+		found = t.index.MatchWithReach(e.Event, rules.ReachFor(e.Event, e.header.GetSystemChannel()), nil)
+	default:
 		found = t.index.Match(e.Event, nil)
 	}
 	found = slices.DeleteFunc(found, func(m *member) bool {

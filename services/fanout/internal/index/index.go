@@ -3,6 +3,7 @@ package index
 import (
 	"slices"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -76,6 +77,7 @@ type filter[V any] struct {
 	// covered is true if residual is empty, so that a key hit is a match.
 	covered bool
 	tagged  []int32 // see filterPlan
+	reach   access.Reach
 	refs    []ref[V]
 	tested  uint64 // last generation in which it was tested
 }
@@ -102,7 +104,7 @@ func (x *Index[V]) Add(v V, plan Plan) *Entry[V] {
 		planned := &plan.filters[i]
 		f := &filter[V]{
 			entry: e, residual: planned.residual, covered: isEmpty(&planned.residual), refs: make([]ref[V], len(planned.keys)),
-			tagged: planned.tagged,
+			tagged: planned.tagged, reach: planned.reach,
 		}
 		for _, kind := range f.tagged {
 			x.tagged[kind]++
@@ -149,28 +151,31 @@ func (x *Index[V]) NeedsTags(k nostr.Kind) bool {
 
 // Match appends the values of the entries that match e to dst and returns the extended slice. Each
 // value appears once, in unspecified order.
-func (x *Index[V]) Match(e *nostr.Event, dst []V) []V {
+func (x *Index[V]) Match(e *nostr.Event, dst []V) []V { return x.MatchWithReach(e, 0, dst) }
+
+// MatchWithReach is like Match but considers only the filters that have the needed reach.
+func (x *Index[V]) MatchWithReach(e *nostr.Event, needed access.Reach, dst []V) []V {
 	x.generation++
-	return x.match(e, x.generation, dst)
+	return x.match(e, needed, x.generation, dst)
 }
 
 // MatchWithSubject is like Match but treats subject as a second author of e.
 func (x *Index[V]) MatchWithSubject(e *nostr.Event, subject nostr.PubKey, dst []V) []V {
 	x.generation++
 	first := x.generation
-	dst = x.match(e, first, dst)
+	dst = x.match(e, 0, first, dst)
 	x.generation++ // test each filter again
 	asSubject := *e
 	asSubject.PubKey = subject
-	return x.match(&asSubject, first, dst)
+	return x.match(&asSubject, 0, first, dst)
 }
 
 // match appends the matching entries, except those already matched in generation since or later.
-func (x *Index[V]) match(e *nostr.Event, since uint64, dst []V) []V {
+func (x *Index[V]) match(e *nostr.Event, needed access.Reach, since uint64, dst []V) []V {
 	for _, p := range x.lookup(e) {
 		for i := range p.slots {
 			f := p.slots[i].filter
-			if f.entry.matched >= since || f.tested == x.generation {
+			if f.entry.matched >= since || f.tested == x.generation || !f.reach.Has(needed) {
 				continue
 			}
 			f.tested = x.generation

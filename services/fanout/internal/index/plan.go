@@ -3,6 +3,7 @@ package index
 import (
 	"slices"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -17,6 +18,7 @@ type filterPlan struct {
 	residual nostr.Filter // conditions not covered by keys
 	// tagged holds the kinds whose tags the filter tests, or anyKind.
 	tagged []int32
+	reach  access.Reach
 }
 
 // NewPlan plans a set of filters that are combined with OR. The caller must not modify them
@@ -26,7 +28,7 @@ func NewPlan(filters []nostr.Filter) Plan {
 	for i := range filters {
 		if !filters[i].MatchesNothing {
 			keys, residual := plan(&filters[i])
-			p.filters = append(p.filters, filterPlan{keys, residual, taggedKinds(&filters[i])})
+			p.filters = append(p.filters, filterPlan{keys, residual, taggedKinds(&filters[i]), access.ReachOf(&filters[i])})
 		}
 	}
 	return p

@@ -4,5 +4,6 @@ package edge
 // keeps it in sync with services/docs/reference/nips.md.
 var supportedNIPs = []int{1, 9, 11, 13, 29, 40, 42, 43, 45, 50, 56, 59, 62, 67, 70, 77, 86, 98}
 
-// supportedExtensions lists implemented drafts that have no number: reminders (NIP-ER).
-var supportedExtensions = []string{"nip-er"}
+// supportedExtensions lists implemented drafts that have no number: reminders (NIP-ER), and channel labels and
+// system channels (NIP-CL).
+var supportedExtensions = []string{"nip-er", "nip-cl"}

@@ -229,8 +229,7 @@ func TestHideConversation_AffectsOnlyAuthor(t *testing.T) {
 	f.hide("bob", bob)
 	require.Equal(t, []string{bob}, f.hiddenBy("bob"))
 
-	// Only the user who hid a conversation can unhide it.
-	f.MustAccept(f.Chat("bob", bob, "are you there?"))
+	// Opening a conversation unhides it only for the user who does so.
 	require.Equal(t, bob, f.open("bob", "alice"))
 	require.Equal(t, []string{}, f.hiddenBy("bob"))
 	require.Equal(t, []string{bob, carol}, f.hiddenBy("alice"))

@@ -74,12 +74,12 @@ func TestParse_ChannelCommands(t *testing.T) {
 			"invalid type", 9007,
 			[]nostrtest.Option{tag("channel_type", "x")},
 			nil,
-			"channel_type must be stream, forum or workflow",
+			"channel_type must be stream, forum, workflow or system",
 		},
 
 		{
 			"empty edit", 9002, nil, nil,
-			"an edit must have at least one of name, about, picture, banner, archived, topic, purpose, visibility, ttl",
+			"an edit must have at least one of name, about, picture, banner, archived, topic, purpose, visibility, ttl, t",
 		},
 		{
 			"edit", 9002,

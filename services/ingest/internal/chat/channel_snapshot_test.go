@@ -44,7 +44,7 @@ FROM ingest.channels c, generate_series(1, $1) AS n`, 10_000)
 	require.NoError(t, err)
 	require.Equal(t, channel.MaxMembersListed, stateEvent(h.Fixture, "hall", nostr.KindChannelMembers).Tags.Count("p"))
 	require.Equal(t, channel.MaxAdminsListed, stateEvent(h.Fixture, "hall", nostr.KindChannelAdmins).Tags.Count("p"))
-	require.Len(t, h.ownList("hall", "bob"), 1+channel.MaxAdminsListed+1, "the d tag, the listed admins and Bob")
+	require.Equal(t, channel.MaxAdminsListed+1, h.ownList("hall", "bob").Count("p"), "the listed admins and Bob")
 	h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "true"),
 		nostrtest.Tag("about", strings.Repeat("x", 4096)))
 	row := h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "false"))
@@ -223,7 +223,7 @@ func (h *channelFixture) ownList(id, user string) (tags nostr.Tags) {
 
 func TestOwnList_IsOnlyForMembers(t *testing.T) {
 	h := newChannelFixture(t, nostrtest.Tag("private"))
-	require.Len(t, h.ownList("hall", "alice"), 2)
+	require.Equal(t, stateEvent(h.Fixture, "hall", nostr.KindChannelMembers).Tags, h.ownList("hall", "alice"))
 	require.Nil(t, h.ownList("hall", "mallory"))
 	require.Nil(t, h.ownList("missing", "alice"))
 }

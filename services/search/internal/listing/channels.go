@@ -95,6 +95,7 @@ FROM (
     CROSS JOIN LATERAL (SELECT convert_to(CASE WHEN starts_with(folded.name, folded.search) THEN '0' ELSE '1' END
         || folded.name || chr(1) || ch.h, 'UTF8') AS position) AS sorted
     WHERE strpos(folded.name, folded.search) > 0 AND sorted.position > @after
+        AND `+access.ReachedChannel("ch", "@ids::text[] IS NOT NULL")+`
     ORDER BY sorted.position OFFSET 0
 ) AS ch
 WHERE `+access.ReaderAdmitted+` AND `+access.ReadableChannel+`

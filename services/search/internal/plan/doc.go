@@ -64,5 +64,5 @@
 // Without a search query, a plan selects the stored events that satisfy nostr.Filter.Match and the
 // rules in package access. The exception is #h, which matches the event's channel, as in live
 // delivery. Additional h tags and h tags on non-channel events are ignored. Other tags are
-// compared by commitlog.IndexKey.
+// compared by commitlog.IndexKey. A filter gets only what access.ReachOf gives it of system channels.
 package plan

@@ -29,9 +29,12 @@ type Plan struct {
 }
 
 // CheckChannels makes a plan from Rows also return which of the channels the reader can read.
-func (p *Plan) CheckChannels(channels []string) {
-	p.request.args["subscribed"] = channels
-	p.Args[slices.Index(statementOf(p.Shape).params, "subscribed")] = channels
+func (p *Plan) CheckChannels(channels []string) { p.set("subscribed", channels) }
+
+// set changes an argument that p's statement has.
+func (p *Plan) set(name string, value any) {
+	p.request.args[name] = value
+	p.Args[slices.Index(statementOf(p.Shape).params, name)] = value
 }
 
 // Reader returns the first key of the reader, or zero for an anonymous one. p must not be from Resume.
@@ -52,6 +55,15 @@ func (p *Plan) Reader() (key nostr.PubKey) {
 // says that a scan has overrun. The caller must then discard all rows and call [Plan.NoteOverrun].
 func Rows(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Plan, bool) {
 	return build(f, r, outRows, limit, maxBytes)
+}
+
+// Found is like Rows for the events that a search has found, which may be in a system channel that it named.
+func Found(ids []nostr.ID, r access.Reader, maxBytes int64) (Plan, bool) {
+	p, ok := Rows(&nostr.Filter{IDs: ids}, r, len(ids), maxBytes)
+	if ok {
+		p.set("system", true)
+	}
+	return p, ok
 }
 
 // Page holds pagination and matching options.
@@ -143,6 +155,7 @@ func prepare(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Shape
 	if !ok || unsatisfiable || emptyRange || f.MatchesNothing || limit <= 0 {
 		return Shape{}, nil, false
 	}
+	omitted, _ := access.OmittedNotices(f)
 	return Shape{Channel: channels != nil, Audience: needsAudienceCheck(f.Kinds)}, arguments{
 		"community":  int64(r.Community),
 		"keys":       nostr.ByteSlices(r.Keys), // an anonymous reader must be an empty array, not NULL
@@ -158,6 +171,8 @@ func prepare(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Shape
 		"limit":      int64(limit),
 		"offset":     int64(0),
 		"bytes":      maxBytes,
+		"system":     access.ReachOf(f).Has(access.SystemEvents),
+		"omitted":    omitted,
 	}, true
 }
 
@@ -285,8 +300,9 @@ type condition struct {
 // values. Ties are broken by name so that equal filters get equal plans.
 func tagsOf(f *nostr.Filter) []condition {
 	var tags []condition
+	_, typesAreOmitted := access.OmittedNotices(f)
 	for _, c := range f.Tags {
-		if c.Name == 'h' {
+		if c.Name == 'h' || c.Name == 't' && typesAreOmitted {
 			continue
 		}
 		tags = append(tags, condition{

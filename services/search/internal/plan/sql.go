@@ -34,6 +34,10 @@ conditions AS MATERIALIZED (
 )`
 	hasTags = `e.tag_keys IS NOT NULL AND NOT EXISTS (SELECT FROM conditions c WHERE NOT c.keys && e.tag_keys OFFSET 0)`
 
+	// For a filter without #h, these leave out what it does not ask for about system channels.
+	reachedEvent  = access.ReachedEvent(`@system::boolean`)
+	reachedNotice = access.ReachedNotice(`@omitted::text[]`)
+
 	// Clauses that limit the final result.
 	firstRows = "LIMIT @limit"
 	pageRows  = "LIMIT @rows OFFSET @offset"
@@ -210,22 +214,27 @@ func checks(s Shape) string {
 	if s.TopLevel {
 		c = append(c, "NOT e.in_thread")
 	}
-	known := []string{access.ReaderAdmitted, access.UnexpiredEvent} // the scan's WHERE clause has them
+	// The scan's WHERE clause has the first two, and each case below implies the third.
+	known := []string{access.ReaderAdmitted, access.UnexpiredEvent, access.ReadableEvent}
 	switch {
 	case s.Driver == DriverChannel, s.Driver == DriverText: // the driver checks the channel
-		known = append(known, access.ReadableEvent)
 	case s.Driver == DriverLog && s.Channel:
 		c = append(c, "e.channel_id = ANY ("+scopeIDs+")")
 	case s.Driver == DriverLog:
-		c = append(c, onGlobalTopic)
+		c = append(c, onGlobalTopic, reachedEvent)
 	case s.Channel:
 		c = append(c, access.ReadableInChannels)
+	default:
+		c = append(c, reachedEvent)
 	}
 	if s.Channel { // the event is in one of the filter's readable channels
-		known = append(known, access.ReadableEvent, access.InGuestScope)
+		known = append(known, access.InGuestScope)
 	}
 	if !s.Audience { // no kind that the filter can match has an audience
 		known = append(known, access.InAudience)
+	}
+	if s.Audience && !s.Channel {
+		c = append(c, reachedNotice)
 	}
 	c = append(c, access.VisibleGiven(known...))
 	return strings.Join(c, "\n            AND ")

@@ -159,7 +159,7 @@ alternatives AS MATERIALIZED (
             ) AS d
             OFFSET 0
         ) AS e
-        WHERE ` + access.ReadableEvent + ` OFFSET 0
+        WHERE ` + reachedEvent + ` OFFSET 0
     ) AS k` + lookupBySeq + `{checks}
     WHERE ` + access.ReaderAdmitted + ` AND ` + access.UnexpiredEvent + ` AND ` + idMatches + `
         AND ` + authorMatches + ` AND ` + isCurrent + ` AND ` + afterCursor + `

@@ -46,7 +46,7 @@ func (p *Plan) NeedsWalk() bool {
 
 // Scope is where a reader's events can be.
 type Scope struct {
-	// Channels holds the IDs of the channels that the reader can read.
+	// Channels holds the IDs of the channels that the reader can read, and that the filter reaches.
 	Channels []string
 	// Kinds holds those of the filter's kinds that occur outside channels.
 	Kinds []int32
@@ -54,7 +54,8 @@ type Scope struct {
 
 // scopeStatement selects a Scope. It finds each kind with one step through events_outside.
 var scopeStatement = newStatement("walk.go scope", access.ReaderCTE+readerChannels+`
-SELECT ARRAY(SELECT DISTINCT ch.h FROM readable r CROSS JOIN ingest.channels_by_id(@community, r.id) AS ch), ARRAY(
+SELECT ARRAY(SELECT DISTINCT ch.h FROM readable r CROSS JOIN ingest.channels_by_id(@community, r.id) AS ch
+    WHERE `+access.ReachedChannel("ch", "@system::boolean")+`), ARRAY(
     WITH RECURSIVE present (kind) AS (
         SELECT -1 UNION ALL
         SELECT (SELECT e.kind + 0 FROM ingest.events e

@@ -72,9 +72,10 @@ SELECT pg_catalog.pg_is_in_recovery() AS standby, s.head_epoch, s.head, s.start,
     coalesce(x.channel_id, 0) AS channel_id, coalesce(x.acl_version, 0) AS channel_acl_version, coalesce(x.traceparent,
         '') AS traceparent,
     coalesce(extract(epoch FROM x.committed_at) * 1000000, 0)::bigint AS committed_at,
+    x.type IS NOT DISTINCT FROM '`+access.SystemType+`' AS system_channel,
     coalesce(x.due_at, 0) AS due_at, CASE WHEN x.total <= @log_bytes OR x.total = x.size THEN x.body END AS body
 FROM head s LEFT JOIN LATERAL (
-    SELECT e.*, ch.h, ch.acl_version, sum(e.size) OVER (ORDER BY e.seq ROWS UNBOUNDED PRECEDING) AS total
+    SELECT e.*, ch.h, ch.type, ch.acl_version, sum(e.size) OVER (ORDER BY e.seq ROWS UNBOUNDED PRECEDING) AS total
     FROM (
         SELECT e.seq, e.id, e.pubkey, e.created_at, e.kind, e.channel_id, e.traceparent, NULL::bigint AS due_at,
             e.committed_at, e.size, e.body

@@ -129,7 +129,7 @@ var readableThread = `EXISTS (
             ) AS k
             CROSS JOIN ingest.events_by_id(@community, k.id) AS e
             JOIN ingest.channels_by_id(@community, e.channel_id) AS ch ON @channel::text = '' OR ch.h = @channel
-            WHERE ` + access.ReadableChannel + `)`
+            WHERE ` + access.ReachedChannel("ch", "@channel::text <> ''") + ` AND ` + access.ReadableChannel + `)`
 
 // statement returns the query that scans up to maxRows replies after p's cursor.
 func (p *Page) statement(r access.Reader, maxRows, maxBytes int) *stmt.Rows[candidate] {

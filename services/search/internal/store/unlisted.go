@@ -14,6 +14,10 @@ import (
 type Unlisted struct {
 	Channel string
 	Member  nostr.PubKey
+	// Type, Labels and Creator are the channel's identity tags (NIP-CL).
+	Type    string
+	Labels  []string
+	Creator nostr.PubKey
 	// Signer has signed the channel's state.
 	Signer nostr.PubKey
 }
@@ -26,8 +30,9 @@ func stateOf(kind string) string {
 
 // A list omits the members beyond its end, and those who joined while its next version is due.
 var sqlUnlisted = stmt.Query[struct{ access.Reader }, Unlisted](access.ReaderCTE+`
-SELECT ch.h AS channel, ch.member, state.pubkey AS signer FROM (
-    SELECT ch.id, ch.h, m.pubkey AS member FROM (SELECT unnest(keys) AS key FROM reader) AS own
+SELECT ch.h AS channel, ch.member, ch.type, ch.labels, ch.created_by AS creator, state.pubkey AS signer FROM (
+    SELECT ch.id, ch.h, ch.type, ch.labels, ch.created_by, m.pubkey AS member
+    FROM (SELECT unnest(keys) AS key FROM reader) AS own
     CROSS JOIN LATERAL (
         SELECT * FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = own.key OFFSET 0
     ) AS m

@@ -85,7 +85,10 @@ var unreadFragments = map[string]any{
 	"visible_to_author": access.VisibleGiven(access.ReaderAdmitted, access.ReadableEvent, access.InGuestScope,
 		access.InAudience),
 
-	"in_scope":          `(@channels::text[] IS NULL OR e.channel_id = ANY ((SELECT ids FROM scope)::bigint[]))`,
+	"in_scope": `CASE WHEN @channels::text[] IS NOT NULL THEN e.channel_id = ANY ((SELECT ids FROM scope)::bigint[])
+    ELSE NOT EXISTS (SELECT FROM ingest.channels_by_id(@community, e.channel_id) AS ch
+        WHERE NOT ` + access.ReachedChannel("ch", "false") + `) END`,
+
 	"is_message":        isMessage,
 	"not_attribution":   notAttribution,
 	"mentions_user":     `coalesce(` + userTag('p') + ` = ANY (e.tag_keys) AND ` + notAttribution + `, false)`,

@@ -117,9 +117,10 @@ function parseChannel(event: Event, membership: Membership, me: string, pins?: E
   };
 }
 
+/** Leaves out system channels, which a link can open, but which hold programs' data and are not chats. */
 function listJoined(byId: Store["byId"]): Channel[] {
   return [...byId.values()]
-    .filter((channel): channel is Channel => Boolean(channel?.joined))
+    .filter((channel): channel is Channel => Boolean(channel?.joined) && channel?.layout !== "system")
     .sort((a, b) => a.name.localeCompare(b.name) || a.id.localeCompare(b.id));
 }
 

@@ -28,6 +28,7 @@ var sqlChannel = stmt.Query2[tenant.ID, string, channelRow](`
 SELECT id, acl_version, name, about, picture, banner, topic, purpose, type, visibility = 'private' AS private,
     coalesce(ttl_seconds, 0) AS ttl,
     previous_required, archived_at IS NOT NULL AS archived, ttl_deadline, restricted, closed,
+    labels, created_by AS creator, created_at,
     deleted_at IS NOT NULL AS deleted
 FROM ingest.channels WHERE community_id = $1 AND h = $2`)
 
@@ -97,6 +98,7 @@ const (
 	Forum    Type = "forum"
 	Direct   Type = "dm"
 	Workflow Type = "workflow"
+	System   Type = access.SystemType
 )
 
 // Spec holds a channel's settings.
@@ -104,6 +106,8 @@ type Spec struct {
 	// These fields are shown to members and may be empty.
 	Name, About, Picture, Banner, Topic, Purpose string
 	Type                                         Type
+	// Labels let clients find the channel (NIP-CL). They mean nothing to the relay.
+	Labels []string
 	// Private hides the channel from non-members. It has the effect of Restricted and Closed too.
 	Private bool
 	// Restricted allows only members to write, and Closed requires an invite to join (NIP-29).
@@ -124,6 +128,9 @@ type Channel struct {
 	// ID is the database key.
 	ID       int64
 	Archived bool
+	// Creator never changes. For an imported channel, it is the Origin, which is nobody's key.
+	Creator   nostr.PubKey
+	CreatedAt time.Time
 	// Deleted is true while the channel is in the trash. It is then private and archived, and has no members.
 	Deleted bool
 	// ActorRole and TargetRole are empty for non-members. ActorRole is also empty during a ban.
@@ -206,6 +213,7 @@ func Read(ctx context.Context, r txn.Reader, h string) (*Channel, error) {
 func updateState(tx *txn.Tx, ch *Channel) {
 	tx.State.Channels[policy.ChannelKey{Community: tx.Community, H: ch.H}] = policy.Channel{
 		ID: ch.ID, Private: ch.Private, Restricted: ch.Restricted, Archived: ch.Archived, ACLVersion: ch.aclVersion,
+		System: ch.Type == System, MaybeHidden: ch.Type == Direct,
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -51,6 +52,7 @@ func RegisterConversations(r *command.Registry, quota Quota) {
 	r.Register(openHandler(nostr.KindAddToConversation, parseAdd, quota))
 	r.Register(hideHandler)
 	r.OnVanish(clearHidden)
+	r.Unhide = unhideForOthers
 }
 
 func openHandler(
@@ -73,6 +75,9 @@ func parseOpen(ve *policy.ValidatedEvent) (*Open, policy.Verdict) {
 	if _, ok := ve.Event.Channel(); ok {
 		return nil, policy.Invalid("the relay assigns a DM's ID; omit the h tag, or use kind 41011 to add participants")
 	}
+	if v := checkHistory(ve.Event.Tags, "include"); !v.Accepted() {
+		return nil, v
+	}
 	actor := ve.Actor()
 	if first, _ := ve.Event.Tags.First("p"); first == actor.String() && ve.Event.Tags.Count("p") == 1 {
 		return &Open{Others: []nostr.PubKey{actor}}, policy.Verdict{}
@@ -86,8 +91,25 @@ func parseAdd(ve *policy.ValidatedEvent) (*Open, policy.Verdict) {
 	if !v.Accepted() {
 		return nil, v
 	}
+	if v := checkHistory(ve.Event.Tags, "ask"); !v.Accepted() {
+		return nil, v
+	}
 	others, v := parseParticipants(ve)
 	return &Open{Others: others, Base: h}, v
+}
+
+// checkHistory accepts Buzz's history tag only with the value that its apps send before the user has made a choice.
+// That value changes nothing, because nobody ever gains the messages of another conversation.
+func checkHistory(tags nostr.Tags, allowed string) policy.Verdict {
+	for tag := range tags.All("history") {
+		if tag.Value() != allowed {
+			return policy.Verdict{
+				Reason:  fault.Unsupported,
+				Message: "a DM's history cannot be shared; omit the history tag to start a new DM with everyone",
+			}
+		}
+	}
+	return policy.Verdict{}
 }
 
 // parseConversation returns the h tag. The command itself is stored outside the conversation,

@@ -35,6 +35,18 @@ CROSS JOIN ingest.channels_by_id(m.community_id, m.channel_id) AS c
 WHERE m.community_id = $1 AND m.pubkey = $2 AND m.hidden_at IS NOT NULL
 ORDER BY m.hidden_at, c.id LIMIT $3`, stmt.Uses("channel_members_hidden"))
 
+type unhideArgs struct {
+	Community tenant.ID
+	ChannelID int64
+	Author    nostr.PubKey
+}
+
+var sqlUnhideForOthers = stmt.Query[unhideArgs, nostr.PubKey](`
+UPDATE ingest.channel_members m SET hidden_at = NULL
+WHERE m.community_id + 0 = @community AND m.channel_id + 0 = @channel_id AND num_nulls(m.hidden_at) = 0
+    AND m.pubkey IS DISTINCT FROM @author
+RETURNING m.pubkey`, stmt.Uses("channel_members_order"))
+
 // sqlClearHidden clears the flags set up to and including second $3.
 var sqlClearHidden = stmt.Exec3[tenant.ID, nostr.PubKey, int64](`
 UPDATE ingest.channel_members SET hidden_at = NULL
@@ -54,8 +66,7 @@ var (
 )
 
 // Hide is the payload of kind 41012. It hides conversation H from the author's list
-// until the author opens it again. New messages do not unhide it, and other participants are not
-// notified.
+// until the author opens it again, or someone else posts in it. Other participants are not notified.
 type Hide struct{ H string }
 
 var hideHandler = command.Handler[*Hide]{
@@ -82,7 +93,7 @@ func hideConversation(ctx context.Context, tx *txn.Tx, hide *Hide) (policy.Verdi
 	if v := authorizeConversation(ch); !v.Accepted() {
 		return v, nil
 	}
-	hidden, err := listHidden(ctx, tx)
+	hidden, err := listHidden(ctx, tx, tx.Actor)
 	switch {
 	case err != nil:
 		return policy.Verdict{}, err
@@ -102,7 +113,22 @@ func setHidden(ctx context.Context, tx *txn.Tx, h string, hide bool) error {
 	if tag.RowsAffected() == 0 {
 		return nil
 	}
-	return emitHidden(ctx, tx)
+	return emitHidden(ctx, tx, tx.Actor)
+}
+
+// unhideForOthers brings a conversation back for everyone but the author of a new message.
+func unhideForOthers(ctx context.Context, tx *txn.Tx, channel int64, author nostr.PubKey) error {
+	args := unhideArgs{Community: tx.Community, ChannelID: channel, Author: author}
+	users, err := sqlUnhideForOthers(args).All(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("unhide conversation: %w", err)
+	}
+	for _, user := range users {
+		if err := emitHidden(ctx, tx, user); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // clearHidden undoes the hide commands that a vanish request erases. The user remains a
@@ -119,26 +145,25 @@ func clearHidden(ctx context.Context, tx *txn.Tx) error {
 	if tag.RowsAffected() == 0 {
 		return nil
 	}
-	return emitHidden(ctx, tx)
+	return emitHidden(ctx, tx, tx.Actor)
 }
 
-// listHidden returns the actor's hidden conversations in the order they were hidden.
-func listHidden(ctx context.Context, tx *txn.Tx) ([]string, error) {
-	list, err := sqlHidden(tx.Community, tx.Actor, MaxHidden).All(ctx, tx.Conn)
+// listHidden returns a user's hidden conversations in the order they were hidden.
+func listHidden(ctx context.Context, tx *txn.Tx, user nostr.PubKey) ([]string, error) {
+	list, err := sqlHidden(tx.Community, user, MaxHidden).All(ctx, tx.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("read hidden conversations: %w", err)
 	}
 	return list, nil
 }
 
-// emitHidden emits the actor's list of hidden conversations (kind 30622). Only the actor can read
-// it.
-func emitHidden(ctx context.Context, tx *txn.Tx) error {
-	list, err := listHidden(ctx, tx)
+// emitHidden emits a user's list of hidden conversations (kind 30622). Only that user can read it.
+func emitHidden(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error {
+	list, err := listHidden(ctx, tx, user)
 	if err != nil {
 		return err
 	}
-	viewer := tx.Actor.String()
+	viewer := user.String()
 	d := txn.Draft{Kind: nostr.KindHiddenConversations, Tags: nostr.Tags{{"d", viewer}, {"p", viewer}}}
 	for _, h := range list {
 		d.Tags = append(d.Tags, nostr.Tag{"h", h})

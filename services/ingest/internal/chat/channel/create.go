@@ -26,6 +26,7 @@ type createChannelArgs struct {
 	Topic            string
 	Purpose          string
 	Type             Type
+	Labels           []string
 	Private          bool
 	TTL              int32
 	PreviousRequired bool
@@ -39,17 +40,18 @@ type createChannelRow struct {
 	ID          int64
 	ACLVersion  uint64
 	TTLDeadline *time.Time
+	CreatedAt   time.Time
 }
 
 // The community lock rules out a conflict.
 var sqlCreateChannel = stmt.Query[createChannelArgs, createChannelRow](`
 INSERT INTO ingest.channels (community_id, h, name, about, picture, banner, topic, purpose, type, visibility,
-    ttl_seconds, ttl_deadline, previous_required, snapshot_due, created_by, restricted, closed)
+    ttl_seconds, ttl_deadline, previous_required, snapshot_due, created_by, restricted, closed, labels)
 VALUES (@community, @h, @name, @about, @picture, @banner, @topic, @purpose, @type, CASE WHEN @private THEN 'private'
     ELSE 'open' END,
     nullif(@ttl, 0), now() + make_interval(secs => nullif(@ttl, 0)), @previous_required, @snapshot_due, @actor,
-    @restricted, @closed)
-RETURNING id, acl_version, ttl_deadline`)
+    @restricted, @closed, coalesce(@labels::text[], '{}'))
+RETURNING id, acl_version, ttl_deadline, created_at`)
 
 // AlreadyExists rejects the creation of a channel whose ID is taken.
 var AlreadyExists = policy.Verdict{Reason: fault.Exists, Message: "channel already exists"}
@@ -59,6 +61,8 @@ type Create struct {
 	Spec
 	// GeneratedID is true if the event has no h tag, so the relay chose the ID.
 	GeneratedID bool
+	// Members are added with the channel, all or none.
+	Members []PutUser
 }
 
 func (s *Store) createHandler() command.Handler[*Create] {
@@ -84,21 +88,24 @@ func parseCreate(ve *policy.ValidatedEvent) (*Create, policy.Verdict) {
 	if text, ok := ve.Event.Tags.First("channel_type"); ok {
 		switch spec.Type = Type(text); spec.Type {
 		case Stream, Forum, Workflow:
+		case System:
+			spec.Private = true // unless the event says otherwise
 		case Direct:
 			return nil, policy.Invalid("use kind 41010 to open a DM")
 		default:
-			return nil, policy.Invalid("channel_type must be stream, forum or workflow")
+			return nil, policy.Invalid("channel_type must be stream, forum, workflow or system")
 		}
 	}
 	if fields.Archived != nil && *fields.Archived {
 		return nil, policy.Invalid("a new channel cannot be archived")
 	}
-	if v := fields.checkAccessFlags(false, false); !v.Accepted() {
+	if v := fields.checkAccessFlags(spec.Private, false); !v.Accepted() {
 		return nil, v
 	}
 	fields.apply(&spec)
 	_, hasID := ve.Event.Channel()
-	return &Create{Spec: spec, GeneratedID: !hasID}, policy.Verdict{}
+	members, v := parseFirstMembers(ve)
+	return &Create{Spec: spec, GeneratedID: !hasID, Members: members}, v
 }
 
 func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdict, error) {
@@ -112,7 +119,7 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 	if v, err := CheckName(ctx, tx, c.Name); err != nil || !v.Accepted() {
 		return v, err
 	}
-	v, err := s.quota.Check(ctx, tx, "channels", string(Stream), string(Forum), string(Workflow))
+	v, err := s.quota.Check(ctx, tx, "channels", string(Stream), string(Forum), string(Workflow), string(System))
 	if err != nil || !v.Accepted() {
 		return v, err
 	}
@@ -121,12 +128,14 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 		Community: tx.Community, H: ch.H, Name: c.Name, About: c.About, Picture: c.Picture, Banner: c.Banner,
 		Topic: c.Topic, Purpose: c.Purpose, Type: c.Type, Private: c.Private, TTL: c.TTL,
 		PreviousRequired: c.PreviousRequired, SnapshotDue: tx.Key == nil, Actor: tx.Actor,
-		Restricted: c.Restricted, Closed: c.Closed,
+		Restricted: c.Restricted, Closed: c.Closed, Labels: c.Labels,
 	}
 	err = sqlCreateChannel(args).Scan(ctx, tx.Conn, &row)
 	ch.ID = row.ID
 	ch.aclVersion = row.ACLVersion
 	ch.deadline = row.TTLDeadline
+	ch.Creator = tx.Actor
+	ch.CreatedAt = row.CreatedAt
 	if err != nil {
 		return policy.Verdict{}, fmt.Errorf("create channel: %w", err)
 	}
@@ -138,7 +147,10 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 	updateState(tx, ch)
 	EmitNotice(tx, ch, notice{Type: "channel_created", Actor: tx.Actor.String()})
 	notify(tx, ch, nostr.KindMemberAdded, tx.Actor)
-	return c.response(ch.H), emitSnapshot(ctx, tx, ch, allParts)
+	if err := emitSnapshot(ctx, tx, ch, allParts); err != nil {
+		return policy.Verdict{}, err
+	}
+	return c.response(ch.H), addFirstMembers(ctx, tx, c.Members)
 }
 
 // seatCreator makes tx.Actor the owner of a new channel. A bot manages no channel, so it is only a member, and

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -30,13 +31,14 @@ type createConversationArgs struct {
 type createConversationRow struct {
 	ID         int64
 	ACLVersion uint64
+	CreatedAt  time.Time
 }
 
 // The community lock rules out a conflict.
 var sqlCreateConversation = stmt.Query[createConversationArgs, createConversationRow](`
 INSERT INTO ingest.channels (community_id, h, type, visibility, participants, snapshot_due, created_by)
 VALUES (@community, @h, 'dm', 'private', @participants, @snapshot_due, @actor)
-RETURNING id, acl_version`)
+RETURNING id, acl_version, created_at`)
 
 // MaxParticipants is the maximum number of users in a Direct channel.
 const MaxParticipants = 9
@@ -63,7 +65,7 @@ func FindDirect(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (h string,
 // CreateDirect inserts conversation h and notifies its participants. The caller must have checked
 // that keys have no conversation yet.
 func CreateDirect(ctx context.Context, tx *txn.Tx, h string, keys []nostr.PubKey) error {
-	ch := &Channel{Spec: Spec{Type: Direct, Private: true}, H: h, Exists: true}
+	ch := &Channel{Spec: Spec{Type: Direct, Private: true}, H: h, Exists: true, Creator: tx.Actor}
 	members := make([]Member, len(keys))
 	hexKeys := make([]string, len(keys))
 	for i, key := range keys {
@@ -77,6 +79,7 @@ func CreateDirect(ctx context.Context, tx *txn.Tx, h string, keys []nostr.PubKey
 	row, err := sqlCreateConversation(args).One(ctx, tx.Conn)
 	ch.ID = row.ID
 	ch.aclVersion = row.ACLVersion
+	ch.CreatedAt = row.CreatedAt
 	if err != nil {
 		return fmt.Errorf("create conversation: %w", err)
 	}

@@ -38,6 +38,7 @@ type updateChannelArgs struct {
 	Archived         bool
 	Restricted       bool
 	Closed           bool
+	Labels           []string
 }
 
 // Every edit restarts the idle timer.
@@ -46,7 +47,7 @@ UPDATE ingest.channels SET name = @name, about = @about, picture = @picture, ban
     purpose = @purpose, visibility = CASE WHEN @private THEN 'private' ELSE 'open' END,
     ttl_seconds = nullif(@ttl, 0), ttl_deadline = now() + make_interval(secs => nullif(@ttl, 0)),
     previous_required = @previous_required, archived_at = CASE WHEN @archived THEN coalesce(archived_at, now()) END,
-    restricted = @restricted, closed = @closed
+    restricted = @restricted, closed = @closed, labels = coalesce(@labels::text[], '{}')
 WHERE community_id = @community AND id = @channel_id
 RETURNING ttl_deadline`)
 
@@ -86,6 +87,7 @@ type Edit struct {
 	Private, Archived, PreviousRequired          *bool
 	Restricted, Closed, Hidden                   *bool
 	TTL                                          *int32
+	Labels                                       *[]string
 	// joinRole is true if the event says that those who join become members, as they always do.
 	joinRole bool
 	// publicCopy is true if the event repeats the whole metadata without the private flag.
@@ -122,7 +124,7 @@ func parseEdit(ve *policy.ValidatedEvent) (*Edit, policy.Verdict) {
 	}
 	if !edit.needsManager() && edit.Topic == nil && edit.Purpose == nil {
 		return nil, policy.Invalid("an edit must have at least one of name, about, picture, banner, archived, topic, " +
-			"purpose, visibility, ttl")
+			"purpose, visibility, ttl, t")
 	}
 	// Only a copy of kind 39000 has a d tag. In NIP-29, a flag that it omits is off.
 	if tags := ve.Event.Tags; tags.Count("d") > 0 && tags.Count("private")+tags.Count("visibility") == 0 {
@@ -146,8 +148,7 @@ var textTags = []struct {
 	{"purpose", maxTextBytes, func(e *Edit, v *string) { e.Purpose = v }},
 }
 
-// parseCommandFields parses the tags that kinds 9002 and 9007 share. It rejects Buzz's read-only guests and
-// its labels, which are t tags other than the channel's type.
+// parseCommandFields parses the tags that kinds 9002 and 9007 share. It rejects Buzz's read-only guests.
 func parseCommandFields(tags nostr.Tags) (*Edit, policy.Verdict) {
 	for _, tag := range tags {
 		switch {
@@ -156,8 +157,6 @@ func parseCommandFields(tags nostr.Tags) (*Edit, policy.Verdict) {
 				Reason:  fault.Unsupported,
 				Message: "join_role must be member; for a read-only channel, use the restricted and closed tags",
 			}
-		case tag.Key() == "t" && !slices.Contains([]Type{Stream, Forum, Direct, Workflow}, Type(tag.Value())):
-			return nil, policy.Verdict{Reason: fault.Unsupported, Message: "channel labels are not supported"}
 		}
 	}
 	return parseFields(tags)
@@ -185,7 +184,7 @@ func parseFields(tags nostr.Tags) (*Edit, policy.Verdict) {
 		f.set(edit, &v)
 	}
 	for _, parse := range []func(*Edit, nostr.Tags) policy.Verdict{
-		(*Edit).parseVisibility, (*Edit).parseAccessFlags, (*Edit).parseTTL, (*Edit).parseFlags,
+		(*Edit).parseVisibility, (*Edit).parseAccessFlags, (*Edit).parseTTL, (*Edit).parseFlags, (*Edit).parseLabels,
 	} {
 		if v := parse(edit, tags); !v.Accepted() {
 			return nil, v
@@ -288,7 +287,7 @@ func (e *Edit) parseFlags(tags nostr.Tags) policy.Verdict {
 // needsManager reports whether the edit changes anything other than the topic and purpose.
 func (e *Edit) needsManager() bool {
 	return e.Name != nil || e.About != nil || e.Picture != nil || e.Banner != nil || e.Private != nil ||
-		e.Archived != nil || e.PreviousRequired != nil || e.TTL != nil ||
+		e.Archived != nil || e.PreviousRequired != nil || e.TTL != nil || e.Labels != nil ||
 		e.Restricted != nil || e.Closed != nil || e.Hidden != nil
 }
 
@@ -305,6 +304,7 @@ func (e *Edit) apply(s *Spec) {
 	set(&s.Restricted, e.Restricted)
 	set(&s.Closed, e.Closed)
 	set(&s.TTL, e.TTL)
+	set(&s.Labels, e.Labels)
 	set(&s.PreviousRequired, e.PreviousRequired)
 }
 
@@ -408,7 +408,7 @@ func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, e
 			return policy.Verdict{}, err
 		}
 	}
-	return policy.Verdict{}, emitSnapshot(ctx, tx, ch, metadataPart)
+	return policy.Verdict{}, emitSnapshot(ctx, tx, ch, partsAfterEdit(&before, ch))
 }
 
 // save writes the settings of ch.
@@ -417,7 +417,7 @@ func save(ctx context.Context, tx *txn.Tx, ch *Channel) error {
 		Community: tx.Community, ChannelID: ch.ID, Name: ch.Name, About: ch.About, Picture: ch.Picture,
 		Banner: ch.Banner, Topic: ch.Topic, Purpose: ch.Purpose, Private: ch.Private, TTL: ch.TTL,
 		PreviousRequired: ch.PreviousRequired, Archived: ch.Archived, Restricted: ch.Restricted,
-		Closed: ch.Closed,
+		Closed: ch.Closed, Labels: ch.Labels,
 	}
 	err := sqlUpdateChannel(args).Scan(ctx, tx.Conn, &ch.deadline)
 	if err != nil {

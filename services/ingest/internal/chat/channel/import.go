@@ -52,16 +52,22 @@ func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
 		return nil, policy.Invalid("missing metadata or invalid channel ID")
 	}
 	tags := state[0].Tags
-	fields, v := parseFields(slices.DeleteFunc(slices.Clone(tags), func(t nostr.Tag) bool {
-		return t.Key() == "name" && t.Value() == "" || t.Key() == "previous_required"
-	}))
+	isUnparsed := func(t nostr.Tag) bool {
+		return t.Key() == "name" && t.Value() == "" || t.Key() == "previous_required" || t.Key() == "t"
+	}
+	fields, v := parseFields(slices.DeleteFunc(slices.Clone(tags), isUnparsed))
 	if !v.Accepted() {
 		return nil, v
 	}
 	s := &Source{h: state[0].DTag(), signer: state[0].PubKey, members: map[nostr.PubKey]Role{}}
 	s.spec = Spec{Type: Stream, PreviousRequired: tags.Count("previous_required") > 0}
-	if t, _ := tags.First("t"); slices.Contains([]Type{Forum, Direct, Workflow}, Type(t)) {
+	if t, _ := tags.First("t"); slices.Contains(types, Type(t)) {
 		s.spec.Type = Type(t)
+	}
+	if tags.Count("P") > 0 { // on a relay without NIP-CL, t tags are hashtags
+		if v := fields.parseLabels(tags); !v.Accepted() {
+			return nil, v
+		}
 	}
 	fields.apply(&s.spec)
 	set(&s.archived, fields.Archived)
@@ -189,12 +195,14 @@ func (s *Source) Update(ctx context.Context, tx *txn.Tx) error {
 	ch.Topic = s.spec.Topic
 	ch.Purpose = s.spec.Purpose
 	ch.TTL = s.spec.TTL
+	ch.Labels = s.spec.Labels
 	ch.Private = ch.Private || s.spec.Private
 	ch.Restricted = ch.Restricted || s.spec.Restricted
 	ch.Closed = ch.Closed || s.spec.Closed
 	ch.Archived = s.archived
 	tx.Audit(audit.ChannelUpdated, audit.Channel(s.h).With("visibility", visibilityName(ch.Private)))
-	err = cmp.Or(saveChanges(ctx, tx, &before, ch), bumpACL(ctx, tx, ch), emitSnapshot(ctx, tx, ch, metadataPart))
+	err = cmp.Or(saveChanges(ctx, tx, &before, ch), bumpACL(ctx, tx, ch),
+		emitSnapshot(ctx, tx, ch, partsAfterEdit(&before, ch)))
 	if err == nil && ch.Private != s.spec.Private {
 		return &txn.RejectedError{Verdict: policy.Restricted("the channel is open at the source, but stays private here")}
 	}

@@ -22,19 +22,20 @@ import (
 // sweptCommunities is the number of communities that one call to SweepDeleted serves.
 const sweptCommunities = 16
 
+// notDeleting skips channel c if its community is being deleted. Its state is never signed, and would fill every page.
+const notDeleting = `(SELECT k.deleting_at IS NULL FROM ingest.communities k WHERE k.id = c.community_id)`
+
 var sqlChannelsDue = stmt.Query1[int, policy.ChannelKey](`
-SELECT community_id AS community, h FROM ingest.channels WHERE snapshot_due ORDER BY community_id, id LIMIT $1`,
+SELECT c.community_id AS community, c.h FROM ingest.channels c WHERE c.snapshot_due AND `+notDeleting+`
+ORDER BY c.community_id, c.id LIMIT $1`,
 	stmt.Uses("channels_snapshot_due"), stmt.CrossesCommunities("channels"))
 
 var sqlIsSnapshotDue = stmt.Query2[tenant.ID, int64, bool](`
 SELECT snapshot_due FROM ingest.channels WHERE community_id = $1 AND id = $2`)
 
-// sqlChannelMembersDue skips communities that are being deleted. Their lists are never signed and would
-// fill every page.
 var sqlChannelMembersDue = stmt.Query1[int, policy.ChannelKey](`
 SELECT c.community_id AS community, c.h FROM ingest.channels c
-WHERE c.members_due_at <= now()
-    AND (SELECT k.deleting_at IS NULL FROM ingest.communities k WHERE k.id = c.community_id)
+WHERE c.members_due_at <= now() AND `+notDeleting+`
 ORDER BY c.members_due_at LIMIT $1`, stmt.Uses("channels_members_due"), stmt.WallClock("only signs a list"),
 	stmt.CrossesCommunities("channels"))
 
@@ -147,8 +148,8 @@ func (s *Store) modify(ctx context.Context, key policy.ChannelKey, fn func(tx *t
 	})
 }
 
-// SignSnapshots signs the state of up to limit channels that changed while the relay had no key. It
-// returns the number of channels found.
+// SignSnapshots signs the state of up to limit channels that changed while the relay had no key, or whose tags
+// an upgrade has changed. It returns the number of channels found.
 func (s *Store) SignSnapshots(ctx context.Context, limit int) (int, error) {
 	return s.signDue(ctx, sqlChannelsDue, sqlIsSnapshotDue, allParts, limit)
 }

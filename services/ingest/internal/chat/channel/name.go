@@ -29,7 +29,7 @@ var sqlNamesake = stmt.Query[namesakeArgs, bool](`
 SELECT ch.archived_at IS NOT NULL FROM ingest.channels ch
 WHERE ch.community_id = @community AND ch.participants IS NULL AND ch.h IS DISTINCT FROM @channel
     AND ingest.fold_case(ch.name) = (SELECT ingest.fold_case(@name))
-    AND `+access.SeesChannel("@community", "ch", "@actor")+`
+    AND `+access.ReachedChannel("ch", "false")+` AND `+access.SeesChannel("@community", "ch", "@actor")+`
 ORDER BY 1 LIMIT 1`, stmt.Uses("channels_named"))
 
 // CheckName rejects a command with a unique_name tag if another channel has the name, ignoring

@@ -72,7 +72,8 @@ func notification(ch *Channel, kind nostr.Kind, key, actor nostr.PubKey) txn.Dra
 	if kind == nostr.KindMemberRemoved {
 		content.Type = "member_removed"
 	}
-	return txn.Draft{Kind: kind, Tags: nostr.Tags{{"p", key.String()}, {"h", ch.H}}, Content: encode(content)}
+	tags := nostr.Tags{{"p", key.String()}, {"h", ch.H}, {"t", string(ch.Type)}}
+	return txn.Draft{Kind: kind, Tags: tags, Content: encode(content)}
 }
 
 // notifyMembers calls notify for up to MaxNotified members.

@@ -39,6 +39,7 @@ ORDER BY random() LIMIT $1`, stmt.Scans("communities", "member_notifications"))
 
 type notificationRow struct {
 	H             string
+	Type          Type
 	PubKey, Actor nostr.PubKey
 	Added         bool
 }
@@ -51,7 +52,7 @@ WITH taken AS (
         SELECT ctid FROM ingest.member_notifications WHERE community_id = $1 LIMIT $2))
     RETURNING channel_id, pubkey, actor, added
 )
-SELECT ch.h, taken.pubkey, taken.actor, taken.added FROM taken
+SELECT ch.h, ch.type, taken.pubkey, taken.actor, taken.added FROM taken
 CROSS JOIN ingest.channels_by_id($1, taken.channel_id) AS ch
 WHERE taken.added = (`+access.InChannel("$1", "taken.channel_id", "taken.pubkey")+`)`,
 	stmt.ScansCommunity("member_notifications"))
@@ -101,7 +102,7 @@ func emitNotifications(ctx context.Context, tx *txn.Tx) error {
 		if row.Added {
 			kind = nostr.KindMemberAdded
 		}
-		tx.Emit(notification(&Channel{H: row.H}, kind, row.PubKey, row.Actor))
+		tx.Emit(notification(&Channel{H: row.H, Type: row.Type}, kind, row.PubKey, row.Actor))
 		return nil
 	})
 }

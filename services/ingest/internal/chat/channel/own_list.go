@@ -60,7 +60,7 @@ func OwnList(ctx context.Context, r txn.Reader, h string, keys []nostr.PubKey, b
 			list = append(list, m)
 		}
 	}
-	tags := nostr.Tags{{"d", h}}
+	tags := ch.listTags()
 	for _, m := range list {
 		tags = append(tags, m.tag())
 	}

@@ -119,7 +119,7 @@ func emitSnapshot(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapshotPa
 	if ch.Members <= policy.MaxInlineMembers {
 		return emitSnapshotNow(ctx, tx, ch, parts)
 	}
-	if parts == allParts { // a new channel has no list yet
+	if parts == allParts { // no change of members has made the list due
 		err := tx.Run(ctx, "defer channel member list",
 			sqlDeferMembers(tx.Community, ch.ID, policy.MemberListDelay.Seconds()))
 		if err != nil {
@@ -209,13 +209,16 @@ func (ch *Channel) metadata(participants []member) txn.Draft {
 	if ch.Private || ch.Closed {
 		d.Tags = append(d.Tags, nostr.Tag{"closed"})
 	}
-	if ch.Type == Direct {
+	if ch.Type == Direct || ch.Type == System && ch.Private {
 		d.Tags = append(d.Tags, nostr.Tag{"hidden"})
+	}
+	if ch.Type == Direct {
 		for _, m := range participants {
 			d.Tags = append(d.Tags, nostr.Tag{"p", m.key.String()})
 		}
 	}
-	d.Tags = append(d.Tags, nostr.Tag{"t", string(ch.Type)})
+	d.Tags = append(d.Tags, ch.identityTags()...)
+	d.Tags = append(d.Tags, nostr.Tag{"created_at", strconv.FormatInt(ch.CreatedAt.Unix(), 10)})
 	optional("topic", ch.Topic)
 	optional("purpose", ch.Purpose)
 	if ch.Archived {
@@ -235,8 +238,8 @@ func (ch *Channel) metadata(participants []member) txn.Draft {
 
 // emitMembers emits the admin list, the member list and, once per channel, the role descriptions.
 func emitMembers(tx *txn.Tx, ch *Channel, list []member) {
-	admins := txn.Draft{Kind: nostr.KindChannelAdmins, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}}}
-	all := txn.Draft{Kind: nostr.KindChannelMembers, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}}}
+	admins := txn.Draft{Kind: nostr.KindChannelAdmins, Channel: ch.H, Tags: ch.listTags()}
+	all := txn.Draft{Kind: nostr.KindChannelMembers, Channel: ch.H, Tags: ch.listTags()}
 	for i, m := range list {
 		if m.role.Manages() && i < MaxAdminsListed {
 			admins.Tags = append(admins.Tags, nostr.Tag{"p", m.key.String(), string(m.role)})

@@ -57,11 +57,15 @@ SELECT q.n, `+communityColumns+`,
     coalesce(ch.id, 0) AS channel_id, coalesce(ch.acl_version, 0) AS channel_acl_version,
     coalesce(ch.visibility = 'private', false) AS private, coalesce(ch.restricted, false) AS restricted,
     ch.archived_at IS NOT NULL AS channel_archived, coalesce(ch.previous_required, false) AS previous_required,
+    ch.type IS NOT DISTINCT FROM '`+access.SystemType+`' AS system,
+    ch.participants IS NOT NULL AND EXISTS (SELECT FROM ingest.channel_members m
+        WHERE m.community_id + 0 = c.id AND m.channel_id + 0 = ch.id AND num_nulls(m.hidden_at) = 0 OFFSET 0) AS hidden,
     ch.id IS NOT NULL AND `+access.InChannel("c.id", "ch.id", "q.pubkey")+` AS in_channel
 FROM unnest(@communities::bigint[], @channels::text[], @pubkeys::bytea[], @kinds::integer[])
     WITH ORDINALITY AS q (community_id, h, pubkey, kind, n)
 CROSS JOIN ingest.communities_by_id(q.community_id) AS c
-LEFT JOIN ingest.channels_by_h(c.id, q.h) AS ch ON true`, stmt.ScansCommunity("allowed_kinds"))
+LEFT JOIN ingest.channels_by_h(c.id, q.h) AS ch ON true`, stmt.ScansCommunity("allowed_kinds"),
+	stmt.Uses("channel_members_order"))
 
 // permissionKey identifies a user's permission: the facts that decide whether the user may write events
 // of one kind to one channel, or to the global topic.
@@ -122,6 +126,7 @@ type permissionRow struct {
 	ChannelID                                                         int64 // 0 if the channel does not exist
 	ChannelACLVersion                                                 uint64
 	Private, Restricted, ChannelArchived, PreviousRequired, InChannel bool
+	System, Hidden                                                    bool
 }
 
 // apply adds the permission of key, which is one of ve's permissionKeys, to st.
@@ -158,7 +163,7 @@ func (r *permissionRow) apply(key permissionKey, ve *policy.ValidatedEvent, st *
 	}
 	st.Channels[key.ChannelKey] = policy.Channel{
 		ID: r.ChannelID, Private: r.Private, Restricted: r.Restricted, Archived: r.ChannelArchived,
-		PreviousRequired: r.PreviousRequired, ACLVersion: r.ChannelACLVersion,
+		PreviousRequired: r.PreviousRequired, ACLVersion: r.ChannelACLVersion, System: r.System, MaybeHidden: r.Hidden,
 	}
 	if r.InChannel {
 		st.ChannelMembers[key.ChannelMemberKey] = true

@@ -16,6 +16,7 @@ var channelColumns = `
     coalesce(c.h, '') AS h, coalesce(c.id, 0) AS channel_id, coalesce(c.acl_version, 0) AS acl_version,
     coalesce(c.visibility = 'private', false) AS private, coalesce(c.restricted, false) AS restricted,
     c.archived_at IS NOT NULL AS archived, coalesce(c.previous_required, false) AS previous_required,
+    c.type IS NOT DISTINCT FROM '` + access.SystemType + `' AS system, c.participants IS NOT NULL AS direct,
     ` + access.InChannel("q.community_id", "c.id", "q.writer") + ` AS member`
 
 type readTargetsArgs struct {
@@ -150,6 +151,7 @@ type channelRow struct {
 	ChannelID                                               int64
 	ACLVersion                                              uint64
 	Private, Restricted, Archived, PreviousRequired, Member bool
+	System, Direct                                          bool
 }
 
 // inherit adds what Authorize needs to store ve in the channel.
@@ -160,7 +162,7 @@ func (r *channelRow) inherit(ve *policy.ValidatedEvent, st *policy.State) {
 	key := policy.ChannelKey{Community: ve.Community, H: r.H}
 	st.Channels[key] = policy.Channel{
 		ID: r.ChannelID, Private: r.Private, Restricted: r.Restricted, Archived: r.Archived,
-		PreviousRequired: r.PreviousRequired, ACLVersion: r.ACLVersion,
+		PreviousRequired: r.PreviousRequired, ACLVersion: r.ACLVersion, System: r.System, MaybeHidden: r.Direct,
 	}
 	if r.Member {
 		st.ChannelMembers[policy.ChannelMemberKey{ChannelKey: key, PubKey: ve.Event.PubKey}] = true

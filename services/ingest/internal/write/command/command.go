@@ -58,6 +58,9 @@ type Registry struct {
 	// DecideTurn, if set, executes a decision on an approval that is not a workflow's. It returns the object
 	// for the audit log.
 	DecideTurn func(context.Context, *txn.Tx, nostr.ID, api.RunStatus) (audit.Object, policy.Verdict, error)
+	// Unhide, if set, runs when author posts a message in the conversation with the given database key. It may emit
+	// lists of hidden conversations.
+	Unhide func(ctx context.Context, tx *txn.Tx, channel int64, author nostr.PubKey) error
 
 	handlers  map[nostr.Kind]handler
 	onVanish  []func(context.Context, *txn.Tx) error

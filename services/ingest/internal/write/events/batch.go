@@ -139,10 +139,10 @@ func (s *Store) CommitCached(ctx context.Context, batch []*policy.ValidatedEvent
 	t.state = cached.State
 	t.skipped = cached.Missing
 	for _, e := range t.entries {
-		if !t.skipped[e.Community] && (!authstate.Plain(e.ValidatedEvent) || !t.decide(e).Accepted()) {
+		e.channel = t.state.Channels[e.ChannelKey()]
+		if !t.skipped[e.Community] && (!authstate.Plain(e.ValidatedEvent) || e.mayUnhide() || !t.decide(e).Accepted()) {
 			t.skipped[e.Community] = true
 		}
-		e.channel = t.state.Channels[e.ChannelKey()]
 	}
 	accepted := slices.DeleteFunc(slices.Clone(t.entries), func(e *entry) bool { return t.skipped[e.Community] })
 	if len(accepted) == 0 {

@@ -50,6 +50,9 @@ type Published map[tenant.ID]*busv1.LogBatch
 
 // write appends the accepted entries to the log and commits.
 func (t *transaction) write(ctx context.Context, conn *pgx.Conn) error {
+	if err := t.unhide(ctx, conn); err != nil {
+		return err
+	}
 	if err := t.detachDeletedReplies(ctx, conn, t.accepted()); err != nil {
 		return err
 	}
@@ -233,6 +236,7 @@ func NewHeader(ve *policy.ValidatedEvent, st *policy.State, channel policy.Chann
 		ChannelId:           channel.ID,
 		CommunityAclVersion: st.Communities[ve.Community].ACLVersion,
 		ChannelAclVersion:   channel.ACLVersion,
+		SystemChannel:       channel.System,
 		Epoch:               st.Epoch,
 		AuthorizedAt:        st.ReadAt,
 		Traceparent:         ve.Traceparent,

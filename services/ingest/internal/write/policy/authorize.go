@@ -113,7 +113,11 @@ type Channel struct {
 	Archived bool
 	// PreviousRequired requires messages to reference earlier events (NIP-29).
 	PreviousRequired bool
-	ACLVersion       uint64
+	// System is true for a system channel (NIP-CL).
+	System bool
+	// MaybeHidden is true for a conversation, unless it is known that no participant has hidden it.
+	MaybeHidden bool
+	ACLVersion  uint64
 }
 
 // ChannelKey identifies a channel.

@@ -16,9 +16,10 @@ var commonTags = strings.Fields("- alt auth client client-id expiration nonce pr
 	kind.AgentReplyTag + " " + kind.AssistantTag + " " + kind.WorkflowTag)
 
 // settingTags describe a channel. NIP-29 clients edit one by sending back its whole kind 39000, so they
-// include d, t and ttl_deadline.
+// include d, P, created_at and ttl_deadline.
 const settingTags = "h name about picture banner topic purpose visibility private public restricted unrestricted " +
-	"closed open hidden visible ttl archived previous_required join_role unique_name no-livekit d t ttl_deadline"
+	"closed open hidden visible ttl archived previous_required join_role unique_name no-livekit t " +
+	"d P created_at ttl_deadline"
 
 // commandTags holds the other tags of each command, separated by spaces.
 var commandTags = map[nostr.Kind]string{
@@ -26,7 +27,7 @@ var commandTags = map[nostr.Kind]string{
 	nostr.KindRemoveUser:               "h p",
 	nostr.KindEditMetadata:             settingTags,
 	nostr.KindDeleteEvent:              "h e a k p action_id reason_code public_reason",
-	nostr.KindCreateChannel:            settingTags + " channel_type",
+	nostr.KindCreateChannel:            settingTags + " channel_type p",
 	nostr.KindDeleteChannel:            "h",
 	nostr.KindCreateInvite:             "h code",
 	nostr.KindUpdatePinList:            "h e a",
@@ -45,8 +46,8 @@ var commandTags = map[nostr.Kind]string{
 	nostr.KindUntimeout:                "p",
 	nostr.KindResolveReport:            "report status action",
 	nostr.KindRelayJoinRequest:         "claim policy_receipt",
-	nostr.KindOpenConversation:         "p d private",
-	nostr.KindAddToConversation:        "h p d private",
+	nostr.KindOpenConversation:         "p d private history",
+	nostr.KindAddToConversation:        "h p d private history",
 	nostr.KindHideConversation:         "h",
 	nostr.KindTriggerWorkflow:          "h d",
 	nostr.KindGrantApproval:            "h d",
