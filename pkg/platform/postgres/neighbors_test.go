@@ -62,6 +62,19 @@ func (s managedServer) install(owner, database string) {
 	require.NoError(s, migrate.Up(s.Context(), s.url(owner, database)))
 }
 
+// guideSQL returns a block of the guide's section on sharing a server.
+func (s managedServer) guideSQL(block int) string {
+	_, section, _ := strings.Cut(string(repo.ReadFile(s, "services/docs/how-to/postgres.md")), "## Share a server")
+	return regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(section, -1)[block][1]
+}
+
+// closeDatabase follows the guide's steps for an existing database.
+func (s managedServer) closeDatabase(owner, database string) {
+	s.Helper()
+	names := strings.NewReplacer(" app ", " "+owner+" ", " app;", " "+owner+";", "DATABASE apiary", "DATABASE "+database)
+	s.exec("admin", "postgres", names.Replace(s.guideSQL(1)))
+}
+
 // read returns the error of reading the database's events as ingest.
 func (s managedServer) read(user, database string) error {
 	conn, err := pgx.Connect(s.Context(), s.url(user, database))
@@ -73,7 +86,7 @@ func (s managedServer) read(user, database string) error {
 	return err
 }
 
-func (s managedServer) exposures(user, database string) []postgres.Exposure {
+func (s managedServer) exposures(user, database string) []string {
 	s.Helper()
 	list, err := postgres.Exposures(s.Context(), pool(s.T, s.url(user, database), "apiary_search"))
 	require.NoError(s, err)
@@ -85,10 +98,8 @@ func TestGuide_KeepsInstallationsOnAManagedServerApart(t *testing.T) {
 	s := newManagedServer(t)
 	s.install("app", "apiary")
 	s.install("staging", "copy")
-	_, section, _ := strings.Cut(string(repo.ReadFile(t, "services/docs/how-to/postgres.md")), "## Share a server")
-	for _, block := range regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(section, 2) {
-		s.exec("admin", "postgres", block[1])
-	}
+	s.exec("admin", "postgres", s.guideSQL(0))
+	s.closeDatabase("app", "apiary")
 	for _, user := range []string{"app", "app_ingest"} {
 		require.NoError(t, s.read(user, "apiary"), user)
 		require.ErrorContains(t, s.read(user, "copy"), "permission denied for database", user)
@@ -109,12 +120,51 @@ func TestExposures_NameEachWayIntoAnotherInstallation(t *testing.T) {
 		s.exec("app", "apiary", `GRANT CONNECT ON DATABASE apiary TO `+grantee)
 		require.NoError(t, s.read("staging", "apiary"), grantee)
 		found := s.exposures("staging", "copy")
-		require.Len(t, found, 1, grantee)
-		require.Contains(t, found[0].Problem, "staging, the owner of the database copy, can connect to the database apiary")
+		require.Equal(t, []string{"the login staging can enter the databases of several installations: " +
+			"apiary with CONNECT, copy as its owner"}, found, grantee)
 		require.Equal(t, found, s.exposures("app", "apiary"), grantee)
 
-		s.exec("app", "apiary", found[0].SQL)
+		s.exec("app", "apiary", `REVOKE CONNECT ON DATABASE apiary FROM `+grantee)
 		require.Error(t, s.read("staging", "apiary"), grantee)
 		require.Empty(t, s.exposures("app", "apiary"), grantee)
 	}
+}
+
+func TestExposures_IncludeAServicesOwnLogin(t *testing.T) {
+	t.Parallel()
+	s := newManagedServer(t)
+	s.install("app", "apiary")
+	s.install("staging", "copy")
+	s.exec("admin", "postgres", s.guideSQL(0), `GRANT CONNECT ON DATABASE copy TO app_ingest`)
+	require.NoError(t, s.read("app_ingest", "copy"))
+	require.Equal(t, []string{"the login app_ingest can enter the databases of several installations: " +
+		"apiary with CONNECT, copy with CONNECT"}, s.exposures("app", "apiary"))
+}
+
+// On Cloud SQL, one role owns each database that the API creates, and each user that it creates is a member of it.
+func TestExposures_IncludeTheMembersOfOneOwner(t *testing.T) {
+	t.Parallel()
+	s := newManagedServer(t)
+	s.exec("postgres", "postgres", `CREATE ROLE cloudsqlsuperuser CREATEDB CREATEROLE`, `GRANT cloudsqlsuperuser TO admin`)
+	cfg := config.MustDefault(postgres.Config{})
+	owners := map[string]string{"apiary": "app", "copy": "staging"}
+	for database, login := range owners {
+		s.exec("admin", "postgres", `CREATE DATABASE `+database+` OWNER cloudsqlsuperuser`,
+			`CREATE ROLE `+login+` LOGIN CREATEROLE`, `GRANT `+login+` TO admin`, cfg.RoleScript(login))
+		s.exec("postgres", "postgres", `GRANT cloudsqlsuperuser TO `+login,
+			`REVOKE CONNECT ON DATABASE `+database+` FROM PUBLIC`)
+		require.NoError(t, migrate.Up(t.Context(), s.url(login, database)))
+	}
+	require.NoError(t, s.read("staging", "apiary"))
+	require.Contains(t, s.exposures("staging", "copy"), "the login staging can enter the databases of several "+
+		"installations: apiary as a member of its owner cloudsqlsuperuser, copy as a member of its owner cloudsqlsuperuser")
+
+	for database, login := range owners {
+		s.closeDatabase(login, database)
+		s.exec("postgres", "postgres", `REVOKE cloudsqlsuperuser FROM `+login)
+		require.NoError(t, s.read(login, database))
+		require.NoError(t, migrate.Up(t.Context(), s.url(login, database)))
+	}
+	require.ErrorContains(t, s.read("staging", "apiary"), "permission denied for database")
+	require.Empty(t, s.exposures("staging", "copy"))
 }

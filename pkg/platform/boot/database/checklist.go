@@ -32,8 +32,8 @@ func (p *checkedPool) AddProbes(r *clusterstatus.Reporter) {
 
 func (p *checkedPool) probeNeighbors(ctx context.Context) (found []*clusterstatus.Finding, _ error) {
 	exposures, err := postgres.Exposures(ctx, p)
-	for _, e := range exposures {
-		found = append(found, clusterstatus.Error(e.Problem, e.Remedy()))
+	for _, problem := range exposures {
+		found = append(found, clusterstatus.Error(problem, postgres.ExposureRemedy))
 	}
 	return found, err
 }

@@ -21,7 +21,7 @@ func checkConnections(ctx context.Context, url string, needed int) error {
 		"lower --postgres.max-conns or the maximum number of replicas, or use a transaction pooler", needed, limit)
 }
 
-// checkNeighbors refuses a database that is open to another installation on its server, or whose owner can enter one.
+// checkNeighbors refuses a database that shares a login with another installation on its server.
 func checkNeighbors(ctx context.Context, url string) error {
 	conn, err := postgres.Session{Name: "apiary-migrate"}.Connect(ctx, url)
 	if err != nil {
@@ -29,8 +29,8 @@ func checkNeighbors(ctx context.Context, url string) error {
 	}
 	defer conn.Close(ctx) //nolint:errcheck // it has only read
 	exposures, err := postgres.Exposures(ctx, conn)
-	for _, e := range exposures {
-		err = errors.Join(err, migrate.RefusalError(e.Problem+". "+e.Remedy()))
+	for _, problem := range exposures {
+		err = errors.Join(err, migrate.RefusalError(problem+". "+postgres.ExposureRemedy))
 	}
 	return err
 }
