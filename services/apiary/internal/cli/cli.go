@@ -52,9 +52,11 @@ type Commands struct {
 	Reindex operator.Reindex `cmd:"" group:"Operate a relay" help:"Rebuild a community's search index while it stays online."`
 	Clock   operator.Clock   `cmd:"" group:"Operate a relay" help:"Manage the time by which old data is deleted."`
 	Migrate struct {
-		Up     migrateUpCmd     `cmd:"" help:"Apply pending migrations."`
-		Status migrateStatusCmd `cmd:"" help:"List applied and pending migrations."`
-		Roles  migrateRolesCmd  `cmd:"" help:"Print SQL that creates the service roles, for an owner without CREATEROLE or for PgBouncer."`
+		Up      migrateUpCmd      `cmd:"" help:"Apply pending migrations."`
+		Status  migrateStatusCmd  `cmd:"" help:"List applied and pending migrations."`
+		Roles   migrateRolesCmd   `cmd:"" help:"Print SQL that creates the service roles, for an owner without CREATEROLE or for PgBouncer."`
+		Disable migrateDisableCmd `cmd:"" help:"Stop waiting for an optional service that you do not run."`
+		Enable  migrateEnableCmd  `cmd:"" help:"Undo disable, before you start the service again."`
 	} `cmd:"" group:"Run a relay" help:"Manage the database schema."`
 	Auth struct {
 		Keygen        authKeygenCmd    `cmd:"" help:"Create missing keys for the services and the operator, and list their public keys."`

@@ -42,6 +42,33 @@ func (c *migrateStatusCmd) Run(ctx context.Context, env command.Env) error {
 	return operator.MigrateStatus(ctx, c.URL.Reveal(), env)
 }
 
+type optionalService struct {
+	databaseFlags `embed:""`
+
+	Service string `arg:"" enum:"audit,workflow,media" help:"The service: audit, workflow or media."`
+}
+
+type migrateDisableCmd struct {
+	optionalService `embed:""`
+}
+
+func (*migrateDisableCmd) Help() string {
+	return "The service never gets what it has not processed yet, or what happens until you enable it again. That " +
+		"includes audit entries, and erasures of the data that it still holds."
+}
+
+func (c *migrateDisableCmd) Run(ctx context.Context, env command.Env) error {
+	return operator.SetServiceEnabled(ctx, c.URL.Reveal(), c.Service, false, env)
+}
+
+type migrateEnableCmd struct {
+	optionalService `embed:""`
+}
+
+func (c *migrateEnableCmd) Run(ctx context.Context, env command.Env) error {
+	return operator.SetServiceEnabled(ctx, c.URL.Reveal(), c.Service, true, env)
+}
+
 type migrateRolesCmd struct {
 	Owner string `arg:"" help:"Postgres user that owns the database and runs migrations."`
 }

@@ -29,6 +29,31 @@ func TestMigrateUp_RefusesAnOwnerWhoCanEnterAnotherInstallation(t *testing.T) {
 	}
 
 	err = MigrateUp(t.Context(), strings.Replace(first, "/apiary?", "/copy?", 1)+"&user=staging", 0, env)
-	require.ErrorContains(t, err, "REVOKE CONNECT ON DATABASE apiary FROM PUBLIC")
+	require.ErrorContains(t, err, "staging can enter the databases of several installations: apiary with CONNECT")
+	require.ErrorContains(t, err, "Share a server")
 	require.Equal(t, command.Rejected, command.CodeOf(err))
+}
+
+func TestSetServiceEnabled_RegistersAServiceAsTheSchemaDid(t *testing.T) {
+	t.Parallel()
+	db := pgtest.New(t)
+	env := command.Env{Out: io.Discard, Err: io.Discard}
+	registered := func() (rows string) {
+		require.NoError(t, db.QueryRow(t.Context(), `
+SELECT string_agg(concat(k, c.seq), ' ' ORDER BY k.name)
+FROM commitlog.consumers k LEFT JOIN commitlog.cursors c ON c.consumer = k.name`).Scan(&rows))
+		return rows
+	}
+	_, err := db.Exec(t.Context(), `INSERT INTO ingest.communities (name) VALUES ('one');
+UPDATE commitlog.heads SET seq = 7; UPDATE commitlog.cursors SET seq = 7`)
+	require.NoError(t, err)
+	want := registered()
+	for _, service := range []string{"audit", "workflow", "media"} {
+		require.NoError(t, SetServiceEnabled(t.Context(), pgtest.URL(t), service, false, env))
+		require.NotContains(t, registered(), service)
+		for range 2 {
+			require.NoError(t, SetServiceEnabled(t.Context(), pgtest.URL(t), service, true, env))
+			require.Equal(t, want, registered(), service)
+		}
+	}
 }
