@@ -108,7 +108,10 @@ func (c *Backup) Run(ctx context.Context, env command.Env) error {
 				len(m.Damaged))
 		}
 		relay.Confirm(ctx, m)
-		return errors.Join(report(env, m, "created", file), c.prune(ctx, store, m, file))
+		if err := c.prune(ctx, store, m, file); err != nil {
+			relay.Warnf("the backup is complete, but older archives remain: %v", err)
+		}
+		return report(env, m, "created", file)
 	})
 }
 
@@ -184,8 +187,15 @@ func (c *Backup) prune(ctx context.Context, store archiveStore, newest *backup.M
 	names, err := store.list(ctx, c.File) // sorted by name, and therefore by date
 	own := filepath.Base(file)
 	names = slices.DeleteFunc(names, func(name string) bool { return c.layoutOf(name) != c.layoutOf(own) || name > own })
-	for ; err == nil && uint(len(names)) > c.Keep; names = names[1:] {
-		err = store.remove(ctx, filepath.Join(c.File, names[0]))
+	var kept []string
+	for ; uint(len(names)) > c.Keep; names = names[1:] { // one locked archive must not keep the others
+		if removeErr := store.remove(ctx, filepath.Join(c.File, names[0])); removeErr != nil {
+			kept = append(kept, names[0])
+			err = cmp.Or(err, removeErr)
+		}
+	}
+	if len(kept) > 0 {
+		return fmt.Errorf("delete %d, starting with %s: %w", len(kept), kept[0], err)
 	}
 	return err
 }

@@ -2,6 +2,10 @@ package operator
 
 import (
 	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -84,6 +88,36 @@ func TestBackup_ReportsDamageInABucket(t *testing.T) {
 	s.restore.S3 = cfg
 	s.restore.Archives = s.backup.Archives
 	s.checkDamage()
+}
+
+func TestBackup_SucceedsIfTheBucketForbidsDeletion(t *testing.T) {
+	t.Parallel()
+	cfg := s3test.New(t)
+	target, err := url.Parse(cfg.Endpoint)
+	require.NoError(t, err)
+	forward := httputil.NewSingleHostReverseProxy(target)
+	locked := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	defer locked.Close()
+	s := newBackupSite(t)
+	s.backup.File = "daily/"
+	s.backup.Keep = 1
+	s.backup.Archives = ArchiveFlags{
+		Bucket: cfg.Bucket, Endpoint: locked.URL, AccessKey: cfg.AccessKey, SecretKey: cfg.SecretKey,
+	}
+	archives, err := s.backup.Archives.store()
+	require.NoError(t, err)
+	old := s.backup.namePrefix() + time.Time{}.Format(nameLayout)
+	require.NoError(t, archives.write(t.Context(), s.backup.File+old, func(w io.Writer) error {
+		_, err := io.WriteString(w, "old")
+		return err
+	}))
+	require.Contains(t, s.mustBackUp(), "older archives remain: delete 1, starting with "+old)
 }
 
 func (s *backupSite) checkDamage() {
