@@ -76,8 +76,13 @@ auth:
   # -- Secret with the files from apiary auth keygen --relay. If it is empty, a Job creates RELEASE-generated-keys.
   existingSecret: ""
 
+dataKeys:
+  # -- Secret with relay.key, audit.key and escrow.key, from apiary restore --keys-dir or a server's data directory.
+  # They replace the three keys in the Secret of auth.
+  existingSecret: ""
+
 relayKey:
-  # -- Secret with the relay's signing key pair. Defaults to the Secret of auth.
+  # -- Secret with the relay's signing key pair. Defaults to the Secret of dataKeys, or of auth.
   existingSecret: ""
   # -- Name of the Secret entry that contains the hex-encoded private key.
   secretKey: relay-key
@@ -85,13 +90,13 @@ relayKey:
   publicKey: relay-pubkey
 
 auditKey:
-  # -- Secret with the key for audit checkpoints. Defaults to the Secret of auth.
+  # -- Secret with the key for audit checkpoints. Defaults to the Secret of dataKeys, or of auth.
   existingSecret: ""
   # -- Name of the Secret entry that contains the key, as 64 hex digits.
   secretKey: audit-key
 
 escrowSecret:
-  # -- Secret with the key that encrypts people's keys and tokens. Defaults to the Secret of auth.
+  # -- Secret with the key that encrypts people's keys and tokens. Defaults to the Secret of dataKeys, or of auth.
   existingSecret: ""
   # -- Name of the Secret entry that contains at least 32 random characters, or "NEW,OLD" during a rotation.
   secretKey: escrow-secret

@@ -13,24 +13,35 @@ Arguments: root, name. */ -}}
 {{- end -}}
 
 {{- /* The variables with the keys that belong to the data, as far as the listed services use them. A key without
-a Secret of its own comes from that of the service keys, which can lack it if the operator has made that Secret.
+a Secret of its own comes from that of dataKeys, or else from that of the service keys. Either can lack it if the
+operator has made that Secret. The gateway can do without the relay's public key, which no file of dataKeys has.
 An extraEnv that sets a variable or its file replaces it. Arguments: root, services, settings. */ -}}
 {{- define "apiary.dataKeys" -}}
 {{- $v := .root.Values -}}
 {{- $names := list -}}
 {{- range .settings.extraEnv }}{{ $names = append $names (trimSuffix "_FILE" .name) }}{{ end -}}
 {{- range list
-  (list "audit" "APIARY_AUDIT_SIGNING_KEY" $v.auditKey "secretKey" "audit-key")
-  (list "gateway" "APIARY_GATEWAY_RELAY_PUBKEY" $v.relayKey "publicKey" "relay-pubkey")
-  (list "ingest" "APIARY_INGEST_ESCROW_SECRET" $v.escrowSecret "secretKey" "escrow-secret")
-  (list "ingest" "APIARY_INGEST_RELAY_KEY" $v.relayKey "secretKey" "relay-key") }}
-{{- $variable := index . 1 }}
-{{- $values := index . 2 }}
-{{- if and (has (first .) $.services) (not (has $variable $names)) }}
-{{- $secret := $values.existingSecret | default (include "apiary.authSecret" $.root) }}
-{{- $key := empty (or $values.existingSecret $v.auth.existingSecret) | ternary (last .) (get $values (index . 3)) }}
-- name: {{ $variable }}
-  valueFrom: {secretKeyRef: {name: {{ $secret | quote }}, key: {{ $key | quote }}{{ if and $v.auth.existingSecret (not $values.existingSecret) }}, optional: true{{ end }}}}
+  (dict "service" "audit" "variable" "APIARY_AUDIT_SIGNING_KEY" "values" $v.auditKey "field" "secretKey" "entry" "audit-key" "file" "audit.key")
+  (dict "service" "gateway" "variable" "APIARY_GATEWAY_RELAY_PUBKEY" "values" $v.relayKey "field" "publicKey" "entry" "relay-pubkey" "file" "")
+  (dict "service" "ingest" "variable" "APIARY_INGEST_ESCROW_SECRET" "values" $v.escrowSecret "field" "secretKey" "entry" "escrow-secret" "file" "escrow.key")
+  (dict "service" "ingest" "variable" "APIARY_INGEST_RELAY_KEY" "values" $v.relayKey "field" "secretKey" "entry" "relay-key" "file" "relay.key") }}
+{{- $secret := include "apiary.authSecret" $.root }}
+{{- $key := .entry }}
+{{- $optional := false }}
+{{- if .values.existingSecret }}
+{{- $secret = .values.existingSecret }}
+{{- $key = get .values .field }}
+{{- else if $v.dataKeys.existingSecret }}
+{{- $secret = $v.dataKeys.existingSecret }}
+{{- $key = .file }}
+{{- $optional = ne .file "relay.key" }}
+{{- else if $v.auth.existingSecret }}
+{{- $key = get .values .field }}
+{{- $optional = true }}
+{{- end }}
+{{- if and $key (has .service $.services) (not (has .variable $names)) }}
+- name: {{ .variable }}
+  valueFrom: {secretKeyRef: {name: {{ $secret | quote }}, key: {{ $key | quote }}{{ if $optional }}, optional: true{{ end }}}}
 {{- end }}
 {{- end }}
 {{- end -}}

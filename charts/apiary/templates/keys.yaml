@@ -17,7 +17,7 @@ kind: ServiceAccount
 metadata:
   {{- $metadata | nindent 2 }}
 ---
-# The Job can read, change and delete no Secret.
+# The Job can request no Secret, and change or delete none.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -65,6 +65,11 @@ spec:
 {{- define "apiary.keysPod" -}}
 {{- $v := .root.Values -}}
 {{- $full := include "apiary.fullname" .root -}}
+{{- $entries := dict -}}
+{{- if not $v.auth.existingSecret }}{{ $_ := set $entries (include "apiary.authSecret" .root) "trusted-keys" }}{{ end -}}
+{{- if $v.evaluation.enabled }}{{ $_ := set $entries (include "apiary.evaluationSecret" .root) "nats-password" }}{{ end -}}
+{{- /* Argo CD prunes what has the instance label and is in no manifest, and the Secrets outlast every version. */ -}}
+{{- $labels := omit (include "apiary.labels" . | fromYaml) "app.kubernetes.io/instance" "app.kubernetes.io/version" "helm.sh/chart" -}}
 metadata:
   labels:
     {{- include "apiary.podLabels" (merge (dict "labels" $v.jobs.podLabels) .) | nindent 4 }}
@@ -83,6 +88,13 @@ spec:
     {{- include "apiary.podSecurity" (dict "root" .root) | nindent 4 }}
   volumes:
     - {name: tmp, emptyDir: {medium: Memory, sizeLimit: 1Mi}}
+    {{- /* One entry of each Secret shows that it exists. That of the keys is public. */}}
+    - name: existing
+      projected:
+        sources:
+          {{- range $secret, $entry := $entries }}
+          - secret: {name: {{ $secret | quote }}, optional: true, items: [{key: {{ $entry }}, path: {{ $secret | quote }}}]}
+          {{- end }}
   containers:
     - name: keys
       image: {{ include "apiary.image" (dict "root" .root "name" "apiary") }}
@@ -98,10 +110,18 @@ spec:
         - --passwords={{ include "apiary.evaluationSecret" .root }}
         - --release={{ $full }}
         {{- end }}
+        - --existing=/existing
+        {{- range $key, $value := $labels }}
+        - {{ printf "--label=%s=%s" $key $value | quote }}
+        {{- end }}
+        {{- range $key, $value := $v.commonAnnotations }}
+        - {{ printf "--annotation=%s=%s" $key $value | quote }}
+        {{- end }}
       securityContext:
         {{- include "apiary.containerSecurity" .root | nindent 8 }}
       volumeMounts:
         - {name: tmp, mountPath: /tmp}
+        - {name: existing, mountPath: /existing, readOnly: true}
       {{- with $v.migrations.resources }}
       resources:
         {{- toYaml . | nindent 8 }}

@@ -8,7 +8,7 @@ tests:
     set: {jobs: {serviceAccountName: cloud, initContainers: [{name: proxy, image: proxy}]}}
     documentSelector: &job {path: kind, value: Job}
     asserts:
-      - equal: {path: &args "spec.template.spec.containers[0].args", value: [auth, create-secrets, --namespace=apiary, --keys=apiary-generated-keys]}
+      - contains: {path: &args "spec.template.spec.containers[0].args", content: --keys=apiary-generated-keys}
       - equal: {path: 'metadata.annotations["helm.sh/hook"]', value: "pre-install,pre-upgrade"}
       - equal: {path: 'metadata.annotations["helm.sh/hook-weight"]', value: "-2"}
       - equal: {path: spec.template.spec.serviceAccountName, value: apiary-keys}
@@ -33,7 +33,26 @@ tests:
     set: {auth.existingSecret: own, evaluation.enabled: true, postgres.existingSecret: "", nats.existingSecret: ""}
     documentSelector: *job
     asserts:
-      - equal: {path: *args, value: [auth, create-secrets, --namespace=apiary, --passwords=apiary-generated-passwords, --release=apiary]}
+      - contains: {path: *args, content: --passwords=apiary-generated-passwords}
+      - notContains: {path: *args, content: --keys=own}
+  - it: gives the Secret the chart's labels, except the one by which Argo CD prunes
+    template: templates/keys.yaml
+    set: {commonLabels: {cost-center: "42"}, commonAnnotations: {owner: platform}}
+    documentSelector: *job
+    asserts:
+      - equal:
+          path: *args
+          value: [auth, create-secrets, --namespace=apiary, --keys=apiary-generated-keys, --existing=/existing,
+            --label=app.kubernetes.io/component=keys, --label=app.kubernetes.io/managed-by=Helm,
+            --label=app.kubernetes.io/name=apiary, --label=app.kubernetes.io/part-of=apiary, --label=cost-center=42,
+            --annotation=owner=platform]
+  - it: sees that the keys exist by their public entry
+    template: templates/keys.yaml
+    documentSelector: *job
+    asserts:
+      - equal:
+          path: spec.template.spec.volumes[1].projected.sources
+          value: [{secret: {name: apiary-generated-keys, optional: true, items: [{key: trusted-keys, path: apiary-generated-keys}]}}]
   - it: gives every service the trusted keys
     template: templates/workloads.yaml
     documentSelector: {path: kind, value: Deployment, matchMany: true}
@@ -63,6 +82,19 @@ tests:
     asserts:
       - contains: {path: *env, content: {name: APIARY_INGEST_RELAY_KEY, valueFrom: {secretKeyRef: {name: shared, key: other}}}}
       - contains: {path: *env, content: {name: APIARY_INGEST_ESCROW_SECRET, valueFrom: {secretKeyRef: {name: own, key: escrow-secret, optional: true}}}}
+  - it: reads restored keys under the names of their files
+    template: templates/workloads.yaml
+    set: {dataKeys.existingSecret: restored, escrowSecret.existingSecret: rotated}
+    documentSelector: *ingest
+    asserts:
+      - contains: {path: *env, content: {name: APIARY_INGEST_RELAY_KEY, valueFrom: {secretKeyRef: {name: restored, key: relay.key}}}}
+      - contains: {path: *env, content: {name: APIARY_INGEST_ESCROW_SECRET, valueFrom: {secretKeyRef: {name: rotated, key: escrow-secret}}}}
+  - it: does not advertise the generated relay key beside a restored one
+    template: templates/workloads.yaml
+    set: {dataKeys.existingSecret: restored}
+    documentSelector: {path: "spec.template.spec.containers[0].name", value: gateway}
+    asserts:
+      - notContains: {path: *env, content: {name: APIARY_GATEWAY_RELAY_PUBKEY}, any: true}
   - it: leaves a key to an extraEnv that names its file
     template: templates/workloads.yaml
     set: {ingest.extraEnv: [{name: APIARY_INGEST_RELAY_KEY_FILE, value: /vault/relay-key}]}

@@ -112,7 +112,7 @@ var overrides = map[string]object{
 	"cluster.maxLimit": count, "cluster.maxClockSkew": duration,
 	"cluster.maxContentSize":  {"type": []string{"integer", "string"}, "minimum": 0, "pattern": "^[0-9]+([KM]i?B?)?$"},
 	"postgres.existingSecret": secret, "postgres.migration.existingSecret": secret, "nats.existingSecret": secret,
-	"relayKey.existingSecret": secret, "auth.existingSecret": secret,
+	"relayKey.existingSecret": secret, "auth.existingSecret": secret, "dataKeys.existingSecret": secret,
 	"auditKey.existingSecret": secret, "escrowSecret.existingSecret": secret,
 	"nats.presenceReplicas": {"enum": []int{1, 3, 5}},
 	"communities":           listOf(community),

@@ -84,8 +84,8 @@ func rejectRestoredKeys(dir string) error {
 	for _, name := range []string{"relay.key", "escrow.key"} {
 		path := filepath.Join(dir, name)
 		if _, err := os.Stat(path); err == nil {
-			return fmt.Errorf("%s is not a service key; use a new directory, and copy relay.key, audit.key and "+
-				"escrow.key there as relay-key, audit-key and escrow-secret", path)
+			return fmt.Errorf("%s is not a service key; create those in another directory, without --relay, "+
+				"and keep using relay.key, audit.key and escrow.key (the chart reads them from dataKeys.existingSecret)", path)
 		}
 	}
 	return nil

@@ -33,6 +33,10 @@ type createSecretsCmd struct {
 	Keys        string `help:"Name of the Secret with the files of 'apiary auth keygen --relay'." env:"-" placeholder:"NAME"`
 	Passwords   string `help:"Name of the Secret with the passwords and URLs of the chart's own Postgres and NATS." env:"-" placeholder:"NAME" and:"passwords"`
 	Release     string `help:"Prefix of the hostnames in those URLs." env:"-" placeholder:"NAME" and:"passwords"`
+
+	Label      map[string]string `help:"Label of a new Secret. Can be repeated." env:"-" mapsep:"none" placeholder:"KEY=VALUE"`
+	Annotation map[string]string `help:"Annotation of a new Secret. Can be repeated." env:"-" mapsep:"none" placeholder:"KEY=VALUE"`
+	Existing   string            `help:"Directory that has a file for each of the Secrets that exists, under its name." env:"-" placeholder:"DIR"`
 }
 
 type secretData map[string][]byte
@@ -50,14 +54,14 @@ func (c *createSecretsCmd) Run(ctx context.Context, env command.Env) error {
 		if err != nil {
 			return fmt.Errorf("generate keys: %w", err)
 		}
-		if err := createSecret(ctx, env, client, c.Keys, keys); err != nil {
+		if err := c.create(ctx, env, client, c.Keys, keys); err != nil {
 			return err
 		}
 	}
 	if c.Passwords == "" {
 		return nil
 	}
-	return createSecret(ctx, env, client, c.Passwords, generatePasswords(c.Release))
+	return c.create(ctx, env, client, c.Passwords, generatePasswords(c.Release))
 }
 
 // generateKeys runs keygen, so that an operator can later rotate the keys by running it on the Secret's entries.
@@ -98,12 +102,20 @@ func generatePasswords(release string) secretData {
 	}
 }
 
-// createSecret leaves an existing Secret as it is. The new one lacks the release's instance label, because Argo CD
-// prunes what has that label and is in no manifest.
-func createSecret(ctx context.Context, env command.Env, client *kube.Client, name string, data secretData) error {
+// create leaves an existing Secret as it is. It makes no request for one that the pod has mounted, because the API
+// applies policies and quotas before it looks for the name, and their refusal would fail every upgrade.
+func (c *createSecretsCmd) create(
+	ctx context.Context, env command.Env, client *kube.Client, name string, data secretData,
+) error {
+	report := func(status string) error {
+		return env.Print(command.Fields{"secret": name, "status": status}, "%s the Secret %s", status, name)
+	}
+	if _, err := os.Stat(filepath.Join(c.Existing, name)); c.Existing != "" && err == nil {
+		return report("kept")
+	}
 	secret := map[string]any{
 		"apiVersion": "v1", "kind": "Secret", "data": data,
-		"metadata": map[string]any{"name": name, "labels": map[string]string{"app.kubernetes.io/part-of": "apiary"}},
+		"metadata": map[string]any{"name": name, "labels": c.Label, "annotations": c.Annotation},
 	}
 	status, err := backoff.Retry(ctx, func() (string, error) {
 		err := client.Call(ctx, http.MethodPost, "", secret, nil)
@@ -120,5 +132,5 @@ func createSecret(ctx context.Context, env command.Env, client *kube.Client, nam
 	if err != nil {
 		return fmt.Errorf("create the Secret %s: %w", name, backoff.LastError(err))
 	}
-	return env.Print(command.Fields{"secret": name, "status": status}, "%s the Secret %s", status, name)
+	return report(status)
 }

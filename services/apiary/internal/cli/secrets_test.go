@@ -34,7 +34,8 @@ type storedSecret struct {
 type apiServer struct {
 	mu       sync.Mutex
 	secrets  map[string]storedSecret
-	failures []int // the statuses of the next responses
+	mounted  string // the directory in which the pod sees the Secrets that exist
+	failures []int  // the statuses of the next responses
 }
 
 func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -65,7 +66,7 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // startAPIServer returns the server, and a function that runs the Job and returns its output.
 func startAPIServer(t *testing.T, failures ...int) (*apiServer, func() (string, error)) {
 	t.Helper()
-	api := &apiServer{secrets: map[string]storedSecret{}, failures: failures}
+	api := &apiServer{secrets: map[string]storedSecret{}, mounted: t.TempDir(), failures: failures}
 	server := httptest.NewTLSServer(api)
 	t.Cleanup(server.Close)
 	host, port, err := net.SplitHostPort(server.Listener.Addr().String())
@@ -76,7 +77,10 @@ func startAPIServer(t *testing.T, failures ...int) (*apiServer, func() (string, 
 	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "ca.crt"), authority, 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "token"), []byte("token\n"), 0o600))
-	job := createSecretsCmd{Credentials: dir, Namespace: "team", Keys: "keys", Passwords: "passwords", Release: "chat"}
+	job := createSecretsCmd{
+		Credentials: dir, Namespace: "team", Keys: "keys", Passwords: "passwords", Release: "chat",
+		Label: map[string]string{"cost-center": "42"}, Existing: api.mounted,
+	}
 	return api, func() (string, error) {
 		var out strings.Builder
 		err := job.Run(t.Context(), command.Env{Out: &out, Err: io.Discard})
@@ -109,7 +113,7 @@ func TestCreateSecrets_GeneratesWhatTheChartReads(t *testing.T) {
 	require.Regexp(t, `^"\w{26,}"$`, string(passwords["nats-password"]))
 	require.Contains(t, string(passwords["postgres-url"]), string(passwords["postgres-password"])+"@chat-postgres:5432/")
 	require.Contains(t, string(passwords["nats-url"]), strings.Trim(string(passwords["nats-password"]), `"`)+"@chat-nats:")
-	require.NotContains(t, api.secrets["keys"].Metadata.Labels, "app.kubernetes.io/instance", "Argo CD would prune it")
+	require.Equal(t, map[string]string{"cost-center": "42"}, api.secrets["keys"].Metadata.Labels)
 }
 
 func TestCreateSecrets_ReplacesOnlyALostSecret(t *testing.T) {
@@ -134,4 +138,15 @@ func TestCreateSecrets_RetriesOnlyTransientFailures(t *testing.T) {
 	_, err = run()
 	require.NoError(t, err)
 	require.Len(t, api.secrets, 2)
+}
+
+// A policy or a full quota refuses the request even if the Secret exists.
+func TestCreateSecrets_NeedsNoRequestForASecretThatExists(t *testing.T) {
+	api, run := startAPIServer(t, http.StatusForbidden)
+	for _, name := range []string{"keys", "passwords"} {
+		require.NoError(t, os.WriteFile(filepath.Join(api.mounted, name), nil, 0o600))
+	}
+	out, err := run()
+	require.NoError(t, err)
+	require.Equal(t, "kept the Secret keys\nkept the Secret passwords\n", out)
 }
