@@ -171,6 +171,11 @@ func TestReadFile_ReadsANamedPipeOnce(t *testing.T) {
 	require.Equal(t, "secret", string(content))
 }
 
+func TestReadFile_StopsReadingAtItsLimit(t *testing.T) {
+	_, err := datadir.ReadFile("/dev/zero")
+	require.EqualError(t, err, "read /dev/zero: larger than 1048576 bytes")
+}
+
 func TestLoadOrCreate_LimitsSize(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "key")
 	load := func(size int) error {

@@ -14,8 +14,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/text/charset"
 )
 
-// maxPrivateFile is the maximum file size for LoadOrCreate, in bytes.
-const maxPrivateFile = 64 << 10
+// The maximum file sizes for ReadFile and LoadOrCreate, in bytes.
+const (
+	maxFile        = 1 << 20
+	maxPrivateFile = 64 << 10
+)
 
 // PartialSuffix and a random number end the name of a file that is still being written.
 const PartialSuffix = ".partial-"
@@ -80,12 +83,20 @@ func loadPrivate(path string) ([]byte, error) {
 	return content, nil
 }
 
-// ReadFile is like os.ReadFile, and also flushes the file and its name to disk. Tools such as sed do
+// ReadFile reads a file of up to 1 MiB, and also flushes the file and its name to disk. Tools such as sed do
 // not, so a power failure could otherwise lose a key that the database already depends on.
 func ReadFile(path string) ([]byte, error) {
-	content, err := os.ReadFile(path) //nolint:gosec // the path is trusted
+	file, err := os.Open(path) //nolint:gosec // the path is trusted
 	if err != nil {
 		return nil, err
+	}
+	defer file.Close()
+	content, err := io.ReadAll(io.LimitReader(file, maxFile+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(content) > maxFile {
+		return nil, fmt.Errorf("read %s: larger than %d bytes", path, maxFile)
 	}
 	target, _ := filepath.EvalSymlinks(path) // the target of /dev/stdin may have no name
 	// Opening a named pipe again would block.
