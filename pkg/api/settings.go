@@ -2,7 +2,8 @@ package api
 
 import (
 	"cmp"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"fmt"
 	"net/url"
 	"reflect"
@@ -134,11 +135,11 @@ type Settings struct {
 // Quotas maps the names of quotas to limits.
 type Quotas map[string]int64
 
-// UnmarshalJSON reads a null limit as -1, which removes the override like a JSON merge patch
+// UnmarshalJSONFrom reads a null limit as -1, which removes the override like a JSON merge patch
 // (RFC 7396). It would otherwise be 0, which is unlimited.
-func (q *Quotas) UnmarshalJSON(data []byte) error {
+func (q *Quotas) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
 	var limits map[string]*int64
-	if err := json.Unmarshal(data, &limits); err != nil {
+	if err := json.UnmarshalDecode(decoder, &limits); err != nil {
 		return err
 	}
 	*q = Quotas{}

@@ -3,12 +3,15 @@
 package declaration
 
 import (
-	"bytes"
-	"encoding/json"
+	jsonv1 "encoding/json"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"go.yaml.in/yaml/v3"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/text/charset"
@@ -32,21 +35,50 @@ type community struct {
 	Owner       string      `yaml:"owner"`
 	SignIn      *signIn     `yaml:"signIn"`
 	// Settings has the names of api.Settings.
-	Settings map[string]any `yaml:"settings"`
+	Settings yaml.Node `yaml:"settings"`
 }
 
 // settings returns c's settings, or nil if it has none.
 func (c *community) settings() (settings *api.Settings, err error) {
-	encoded, err := json.Marshal(c.Settings)
+	var values map[string]any
+	if err := c.Settings.Decode(&values); err != nil {
+		return nil, err
+	}
+	encoded, err := json.Marshal(values, json.FormatNilMapAsNull(true))
 	if err != nil {
 		return nil, err
 	}
-	decoder := json.NewDecoder(bytes.NewReader(encoded))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&settings); err != nil {
-		return nil, errors.New(strings.TrimPrefix(err.Error(), "json: "))
+	err = json.Unmarshal(encoded, &settings, json.RejectUnknownMembers(true), json.MatchCaseInsensitiveNames(true),
+		jsonv1.MatchCaseSensitiveDelimiter(true))
+	problem, ok := errors.AsType[*json.SemanticError](err)
+	if !ok {
+		return settings, err
 	}
-	return settings, nil
+	path := slices.Collect(problem.JSONPointer.Tokens())
+	name := strings.Join(path, ".")
+	line := lineOf(&c.Settings, path)
+	switch {
+	case errors.Is(problem, json.ErrUnknownName):
+		return nil, fmt.Errorf("line %d: unknown field %q", line, name)
+	case problem.Err != nil:
+		return nil, fmt.Errorf("line %d: %s is invalid: %w", line, name, problem.Err)
+	}
+	return nil, fmt.Errorf("line %d: %s has the wrong type; write numbers, true and false without quotes", line, name)
+}
+
+// lineOf returns the line of the key at path, or of its closest ancestor.
+func lineOf(node *yaml.Node, path []string) int {
+	line := node.Line
+	for _, name := range path {
+		for pair := range slices.Chunk(node.Content, 2) {
+			if node.Kind == yaml.MappingNode && pair[0].Value == name {
+				line = pair[0].Line
+				node = pair[1]
+				break
+			}
+		}
+	}
+	return line
 }
 
 type signIn struct {

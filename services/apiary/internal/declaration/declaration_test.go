@@ -56,7 +56,12 @@ func TestLoad_ReadsSettings(t *testing.T) {
 	want := api.Settings{RetentionDays: new(90), OutgoingWebhooks: new(true), Quotas: &api.Quotas{"connections": 50}}
 	require.Equal(t, &want, d.Communities[0].Settings)
 	_, err = load(t, team+"  settings: {retention: 90}", "s")
-	require.ErrorContains(t, err, `the settings of a.test: unknown field "retention"`)
+	require.ErrorContains(t, err, `the settings of a.test: line 5: unknown field "retention"`)
 	_, err = load(t, team+"  settings: {retention_days: soon}", "s")
 	require.ErrorContains(t, err, "retention_days")
+	_, err = load(t, team+"  settings:\n    quotas:\n      connections: \"500\"", "s")
+	require.ErrorContains(t, err, "line 7: quotas.connections has the wrong type")
+	d, err = load(t, team, "s")
+	require.NoError(t, err)
+	require.Nil(t, d.Communities[0].Settings)
 }
