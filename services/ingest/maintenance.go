@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/agents"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/modlog"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 )
 
 // Page sizes of maintenance jobs. The small ones limit how long a community stays locked.
@@ -61,6 +62,7 @@ func (s *Service) jobs() []lifecycle.Job {
 		{Name: "postgres-settings", Interval: time.Hour, Step: s.checkDurability},
 		{Name: "relay-key", Local: true, Interval: 10 * time.Second, Step: lifecycle.WhileFull(channelPage, s.syncRelayKey)},
 		{Name: "escrow-secret", Local: true, Interval: time.Hour, Step: lifecycle.UntilEmpty(resealPage, s.accounts.Reseal)},
+		{Name: "name-skeletons", Interval: 24 * time.Hour, Step: lifecycle.Once(s.rehashNames)},
 		{Name: "retention", Interval: time.Minute, Timeout: retention.Interval, Step: s.applyRetention},
 		{Name: "storage-quotas", Local: true, Interval: 5 * time.Second, Step: lifecycle.Paced(s.eventQuota.Step)},
 		{Name: "quota-usage", Local: true, Interval: time.Minute, Step: lifecycle.Once(s.headroom.Refresh)},
@@ -133,7 +135,7 @@ func (s *Service) jobs() []lifecycle.Job {
 		{Name: "channels", Interval: 10 * time.Second, Step: lifecycle.Sequence(
 			lifecycle.WhileFull(channelPage, s.huddles.Sweep),
 			lifecycle.WhileFull(channelPage, s.prune("deadlines of idle channels", 0, s.channels.ArchiveIdle)),
-			lifecycle.WhileFull(channelPage, s.channels.SignSnapshots),
+			lifecycle.Paced(lifecycle.WhileFull(channelPage, s.channels.SignSnapshots)),
 			lifecycle.Paced(lifecycle.UntilEmpty(events.ErasePage,
 				s.sweep("rows of deleted channels", deletedChannelGrace, s.channels.SweepDeleted))),
 		)},
@@ -210,6 +212,9 @@ func (s *Service) applyRetention(ctx context.Context) (more bool, err error) {
 	s.metrics.oldFiles.Add(ctx, deleted.Files)
 	return more, err
 }
+
+// rehashNames also runs after the start, because a restore can bring older names at any time.
+func (s *Service) rehashNames(ctx context.Context) error { return names.Rehash(ctx, s.store.Pool) }
 
 func (s *Service) countConflicts(ctx context.Context) error {
 	n, err := declaration.CountConflicts(ctx, s.store.Pool)

@@ -92,6 +92,19 @@ func TestLookUp_MarksALaterNameThatLooksAlike(t *testing.T) {
 	require.False(t, f.borrows("tom"))
 }
 
+func TestRehash_MarksTheCopyOfANameFromAnOlderUnicode(t *testing.T) {
+	f := &fixture{Fixture: storetest.New(t)}
+	const name = "Maya \U0001FAE9" // an emoji of Unicode 16
+	f.rename("maya", "Maya")
+	f.Exec(`UPDATE ingest.names SET name = $2 WHERE community_id = $1`, name) // Unicode 15 hashed it as "Maya"
+	f.rename("tom", name)
+	require.False(t, f.borrows("tom"))
+
+	require.NoError(t, names.Rehash(t.Context(), f.Events.Pool))
+	require.True(t, f.borrows("tom"))
+	require.False(t, f.borrows("maya"))
+}
+
 func TestLookUp_LetsANewKeyKeepThePersonsName(t *testing.T) {
 	f := &fixture{Fixture: storetest.New(t).WithKey()}
 	for _, user := range []string{"lost", "tom", "new"} {
