@@ -119,6 +119,9 @@ func (s *Supervisor) Close() {
 	<-s.done
 }
 
+// ErrRunning is the error of starting a child that runs, or is about to be restarted.
+var ErrRunning = errors.New("already running")
+
 // Start starts a child and waits until it is ready. If it exits or ctx is done first, Start kills
 // it and returns an error that includes the end of its log. The name of a finished child can be
 // reused.
@@ -132,7 +135,7 @@ func (s *Supervisor) Start(ctx context.Context, spec Spec) error {
 		s.children[i] = c
 	default:
 		s.mu.Unlock()
-		return fmt.Errorf("start %s: already running", spec.Name)
+		return fmt.Errorf("start %s: %w", spec.Name, ErrRunning)
 	}
 	s.mu.Unlock()
 

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/checker"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
+	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
 
 // Restore polls for readiness at readyInterval, for up to readyTimeout.
@@ -190,7 +191,8 @@ func Restore(ctx context.Context, cluster Cluster, initial map[string][]string) 
 		running := cluster.Running(service)
 		for _, name := range names {
 			if !slices.Contains(running, name) {
-				if err := cluster.Join(ctx, name); err != nil {
+				// A process that the last step has killed restarts by itself.
+				if err := cluster.Join(ctx, name); err != nil && !errors.Is(err, supervise.ErrRunning) {
 					return err
 				}
 			}

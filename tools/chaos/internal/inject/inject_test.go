@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/chaos/internal/checker"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/inject"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
+	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -169,4 +170,12 @@ func TestLinks_ProxiesOnlyLinksInScenarios(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEqual(t, "127.0.0.1:1", one)
 	require.NotEqual(t, one, other)
+}
+
+func TestRestore_WaitsForAProcessThatIsRestarting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fake := &fakeCluster{start: time.Now(), err: supervise.ErrRunning, unready: 3}
+		require.NoError(t, inject.Restore(t.Context(), fake, map[string][]string{"fanout": {"fanout-1"}}))
+		require.Negative(t, fake.unready)
+	})
 }
