@@ -52,17 +52,21 @@ NPM         := npm --silent --prefix services/web
 WEB_MODULES := services/web/node_modules/.package-lock.json
 BUF         := tools/dev/node_modules/.package-lock.json
 API_MODULES := tools/dev/openapi/node_modules/.package-lock.json
+DOC_MODULES := tools/dev/docs/node_modules/.package-lock.json
 WEB_BUNDLE  := services/gateway/internal/webapp/dist/app/index.html
+# The output of the last attempt to build the web app, if it failed.
+WEB_FAILURE := .bin/web-failure.log
 
 .PHONY: help
 help:
 	@sed -nE 's/^##@ (.*)/|\1/p; s/^([a-z0-9-]+):.*## (.*)/  \1~\2/p' $(MAKEFILE_LIST) | tr '|~' '\n\t' | expand -t 17
 
 ##@ Run
-.PHONY: up demo cluster build web
+.PHONY: up demo cluster build web docs site
 
 up: go web-if-possible ## Build and run the all-in-one server (PORT, DATA, ARGS)
 	@$(MAKE) -s bin/apiary
+	@[ ! -e $(WEB_FAILURE) ] || { printf '\nThe web app could not be built:\n' && grep -v '^make' $(WEB_FAILURE) | tail -n 5 && echo; } >&2
 	@exec bin/apiary serve --owner-link --listen 127.0.0.1:$(PORT) $(data_flag) $(ARGS)
 
 demo: go web ## Run the all-in-one with a temporary sample workspace (PORT)
@@ -76,6 +80,12 @@ cluster: go web-if-possible servers bin/cluster ## Run each service as a local p
 build: services bin/cluster bin/chaos bin/bench ## Build all binaries into bin/
 
 web: $(WEB_BUNDLE) ## Build the web app, which later Go builds embed
+
+docs: site ## Build the manual's site, and serve it at http://127.0.0.1:4173
+	@exec npm --silent --prefix tools/dev/docs run serve
+
+site: $(DOC_MODULES) ## Only build that site, into tools/dev/docs/.vitepress/dist (SITE_BASE is its path on a server)
+	@npm --silent --prefix tools/dev/docs run build
 
 ##@ Test
 SUITES := static go race conformance modules new-user interop web browsers walkthrough bench chaos
@@ -291,13 +301,13 @@ node: go
 	@tools/setup/web.sh node >/dev/null
 
 web-if-possible:
-	@$(MAKE) -s web || echo "continuing without building the web app" >&2
+	@mkdir -p .bin && { $(MAKE) -s web 2>&1 | tee $(WEB_FAILURE) >&2 && rm $(WEB_FAILURE); } || echo "continuing without the web app" >&2
 
 $(WEB_BUNDLE): $(WEB_MODULES) $(shell find services/web/src services/web/public services/web/compat services/web/locales) services/web/index.html services/web/vite.config.ts
 	@echo "building the web app"
 	@$(NPM) run build
 
-$(WEB_MODULES) $(API_MODULES) $(BUF): %/node_modules/.package-lock.json: %/package-lock.json | node
+$(WEB_MODULES) $(API_MODULES) $(DOC_MODULES) $(BUF): %/node_modules/.package-lock.json: %/package-lock.json | node
 	@echo "installing the packages of $*"
 	@npm --silent --prefix $* ci --include=dev --no-audit --no-fund --loglevel=error
 

@@ -14,7 +14,7 @@ updates:
     groups: {tools: {patterns: ["*"]}}
   # deploy/agent is left out, because its versions must match the harness's.
   - package-ecosystem: npm
-    directories: [/services/web, /tools/dev, /tools/dev/openapi, /tools/interop]
+    directories: [/services/web, /tools/dev, /tools/dev/docs, /tools/dev/openapi, /tools/interop]
     schedule: {interval: weekly}
     groups: {npm: {update-types: [minor, patch]}}
   - package-ecosystem: docker

@@ -34,6 +34,10 @@ node)
         ln -s "$downloaded" .bin/nodejs
         PATH=$downloaded/bin:$PATH
     fi
+    if [ -e .bin/nodejs ] && ! failure=$(node --version 2>&1); then
+        give_up "the downloaded Node.js does not start: $failure
+On Debian and Ubuntu, it needs the package libatomic1, and on Fedora libatomic."
+    fi
     find_node || give_up 'install Node.js 26 or newer with npm, see https://nodejs.org/en/download'
     ;;
 chromium)
