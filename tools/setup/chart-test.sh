@@ -13,7 +13,8 @@ fail() {
 	echo "chart-test: $*" >&2
 	exit 1
 }
-render() { helm template apiary "$chart" --namespace apiary --kube-version "$kube" "$@"; }
+# Helm adds empty lines at the end of a document, which are not the chart's.
+render() { helm template apiary "$chart" --namespace apiary --kube-version "$kube" "$@" | perl -0pe 's/\n+(?=\n(---\n|\z))//g'; }
 # conforms VALUES RENDER checks that RENDER matches the Kubernetes schemas and has no blank lines.
 conforms() {
 	kubeconform -strict -summary -skip BackendTrafficPolicy,Certificate,Cluster,EnvoyProxy,Gateway,Issuer,HTTPRoute,ServiceMonitor,PrometheusRule,ScaledObject -schema-location 'tools/gen/kubeschema/schemas/{{.ResourceKind}}{{.KindSuffix}}.json' "$2" ||

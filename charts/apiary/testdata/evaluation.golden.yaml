@@ -2776,7 +2776,7 @@ metadata:
     helm.sh/hook-weight: "-4"
 ---
 # Source: apiary/templates/keys.yaml
-# The Job can read, change and delete no Secret.
+# The Job can request no Secret, and change or delete none.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -3063,6 +3063,11 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       volumes:
         - {name: tmp, emptyDir: {medium: Memory, sizeLimit: 1Mi}}
+        - name: existing
+          projected:
+            sources:
+              - secret: {name: "apiary-generated-keys", optional: true, items: [{key: trusted-keys, path: "apiary-generated-keys"}]}
+              - secret: {name: "apiary-generated-passwords", optional: true, items: [{key: nats-password, path: "apiary-generated-passwords"}]}
       containers:
         - name: keys
           image: apiary/apiary:dev
@@ -3074,12 +3079,18 @@ spec:
             - --keys=apiary-generated-keys
             - --passwords=apiary-generated-passwords
             - --release=apiary
+            - --existing=/existing
+            - "--label=app.kubernetes.io/component=keys"
+            - "--label=app.kubernetes.io/managed-by=Helm"
+            - "--label=app.kubernetes.io/name=apiary"
+            - "--label=app.kubernetes.io/part-of=apiary"
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: tmp, mountPath: /tmp}
+            - {name: existing, mountPath: /existing, readOnly: true}
           resources:
             limits:
               memory: 256Mi

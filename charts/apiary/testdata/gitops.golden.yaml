@@ -342,7 +342,7 @@ spec:
     requests: {storage: "30Gi"}
 ---
 # Source: apiary/templates/keys.yaml
-# The Job can read, change and delete no Secret.
+# The Job can request no Secret, and change or delete none.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -1700,7 +1700,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: apiary-keys-ae991030
+  name: apiary-keys-e7798392
   namespace: "apiary"
   labels:
     app.kubernetes.io/component: keys
@@ -1733,6 +1733,10 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       volumes:
         - {name: tmp, emptyDir: {medium: Memory, sizeLimit: 1Mi}}
+        - name: existing
+          projected:
+            sources:
+              - secret: {name: "apiary-generated-keys", optional: true, items: [{key: trusted-keys, path: "apiary-generated-keys"}]}
       containers:
         - name: keys
           image: apiary/apiary:dev
@@ -1742,12 +1746,18 @@ spec:
             - create-secrets
             - --namespace=apiary
             - --keys=apiary-generated-keys
+            - --existing=/existing
+            - "--label=app.kubernetes.io/component=keys"
+            - "--label=app.kubernetes.io/managed-by=Helm"
+            - "--label=app.kubernetes.io/name=apiary"
+            - "--label=app.kubernetes.io/part-of=apiary"
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: tmp, mountPath: /tmp}
+            - {name: existing, mountPath: /existing, readOnly: true}
           resources:
             limits:
               memory: 256Mi
