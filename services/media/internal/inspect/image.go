@@ -7,7 +7,7 @@ import (
 	"image"
 	_ "image/gif" // register the decoder
 	"image/jpeg"
-	_ "image/png" // register the decoder
+	"image/png"
 	"io"
 	"strings"
 
@@ -58,7 +58,7 @@ func (in *Inspector) inspectImage(ctx context.Context, file *io.SectionReader, i
 
 // preview is empty if an image has none.
 type preview struct {
-	Thumbnail []byte `json:"thumbnail"` // JPEG
+	Thumbnail []byte `json:"thumbnail"` // JPEG, or PNG if it has transparency
 	Blurhash  string `json:"blurhash"`
 }
 
@@ -71,21 +71,41 @@ func render(encoded io.Reader, o orientation) preview {
 	// The fast first pass bounds the cost of the second, which removes the aliasing.
 	small := shrink(shrink(decoded, 4*thumbnailSize, draw.ApproxBiLinear), thumbnailSize, draw.BiLinear)
 	small = o.apply(small)
-	hash, err := blurhash.Encode(4, 3, shrink(small, blurhashSize, draw.BiLinear))
+	hash, err := blurhash.Encode(4, 3, onWhite(shrink(small, blurhashSize, draw.BiLinear)))
+	if err != nil {
+		return preview{}
+	}
 	var thumbnail bytes.Buffer
-	if err != nil || jpeg.Encode(&thumbnail, small, nil) != nil {
+	if isOpaque(decoded) {
+		err = jpeg.Encode(&thumbnail, small, nil)
+	} else {
+		err = png.Encode(&thumbnail, small) // on any background, some logo would vanish
+	}
+	if err != nil {
 		return preview{}
 	}
 	return preview{Thumbnail: thumbnail.Bytes(), Blurhash: hash}
 }
 
-// shrink scales src down to fit a square of the given size, on a white background.
+func isOpaque(img image.Image) bool {
+	o, ok := img.(interface{ Opaque() bool })
+	return ok && o.Opaque()
+}
+
+// onWhite returns src on a white background, because a blurhash has no transparency.
+func onWhite(src *image.RGBA) *image.RGBA {
+	dst := image.NewRGBA(src.Rect)
+	draw.Draw(dst, dst.Rect, image.White, image.Point{}, draw.Src)
+	draw.Draw(dst, dst.Rect, src, src.Rect.Min, draw.Over)
+	return dst
+}
+
+// shrink scales src down to fit a square of the given size.
 func shrink(src image.Image, size int, scaler draw.Scaler) *image.RGBA {
 	w := src.Bounds().Dx()
 	h := src.Bounds().Dy()
 	longest := max(w, h, size)
 	dst := image.NewRGBA(image.Rect(0, 0, max(w*size/longest, 1), max(h*size/longest, 1)))
-	draw.Draw(dst, dst.Rect, image.White, image.Point{}, draw.Src)
-	scaler.Scale(dst, dst.Rect, src, src.Bounds(), draw.Over, nil)
+	scaler.Scale(dst, dst.Rect, src, src.Bounds(), draw.Src, nil)
 	return dst
 }

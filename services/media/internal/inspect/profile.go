@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"compress/zlib"
 	"encoding/binary"
+	"hash/crc32"
 	"io"
 	"math"
+	"net/http"
 	"slices"
 )
 
@@ -48,12 +50,21 @@ func (c *container) rgbProfile(mediaType string) []byte {
 	return nil
 }
 
-// withProfile adds an ICC profile to a JPEG file. Without it, viewers take the pixels for sRGB, and a photo
+// withProfile adds an ICC profile to a thumbnail. Without it, viewers take the pixels for sRGB, and a photo
 // in Display P3 looks dull.
-func withProfile(jpeg, profile []byte) []byte {
-	if len(jpeg) == 0 || profile == nil {
-		return jpeg
+func withProfile(thumbnail, profile []byte) []byte {
+	switch {
+	case len(thumbnail) == 0 || profile == nil:
+		return thumbnail
+	case http.DetectContentType(thumbnail) == typeJPEG:
+		header := binary.BigEndian.AppendUint16([]byte{0xff, jpegAPP2}, uint16(2+len(jpegProfileHeader)+len(profile)))
+		return slices.Concat(thumbnail[:2], header, []byte(jpegProfileHeader), profile, thumbnail[2:])
 	}
-	header := binary.BigEndian.AppendUint16([]byte{0xff, jpegAPP2}, uint16(2+len(jpegProfileHeader)+len(profile)))
-	return slices.Concat(jpeg[:2], header, []byte(jpegProfileHeader), profile, jpeg[2:])
+	chunk := bytes.NewBufferString("iCCPICC\x00\x00") // the type, a name and the compression method
+	z := zlib.NewWriter(chunk)
+	_, _ = z.Write(profile) // a Buffer does not fail
+	_ = z.Close()
+	const afterIHDR = 33
+	return slices.Concat(thumbnail[:afterIHDR], binary.BigEndian.AppendUint32(nil, uint32(chunk.Len()-len("iCCP"))),
+		binary.BigEndian.AppendUint32(chunk.Bytes(), crc32.ChecksumIEEE(chunk.Bytes())), thumbnail[afterIHDR:])
 }

@@ -51,10 +51,13 @@ func TestInspect_CopiesAnRGBProfileToTheThumbnail(t *testing.T) {
 		for name, data := range imagesWith(t, profile) {
 			_, thumbnail, err := inspect(t, data)
 			require.NoError(t, err, name)
-			_, err = jpeg.Decode(bytes.NewReader(thumbnail))
+			_, format, err := image.Decode(bytes.NewReader(thumbnail))
 			require.NoError(t, err, name)
-			segment := append([]byte("\xff\xe2\x00\xd8ICC_PROFILE\x00\x01\x01"), profile...)
-			require.Equal(t, tt.isKept, bytes.Contains(thumbnail, segment), "%s %v", name, tt)
+			require.Equal(t, name == "PNG", format == "png", "only the PNG image is transparent")
+			c, err := parseContainer(section(thumbnail), "image/"+format)
+			require.NoError(t, err, name)
+			require.Equal(t, tt.isKept, c.profile != nil, "%s %v", name, tt)
+			require.Equal(t, tt.isKept, bytes.Equal(profile, c.rgbProfile("image/"+format)), "%s %v", name, tt)
 		}
 	}
 }

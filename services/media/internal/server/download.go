@@ -1,8 +1,10 @@
 package server
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"strings"
@@ -16,7 +18,7 @@ import (
 )
 
 // download serves a blob or its thumbnail (BUD-01). An extension does not select a format, so
-// HASH.thumb.webp is the same JPEG as HASH.thumb.jpg.
+// HASH.thumb.webp is the same file as HASH.thumb.jpg, and HASH.medium.webp is the original.
 func (s *server) download(w http.ResponseWriter, r *http.Request) error {
 	hash, ext, err := blossom.ParseName(r.PathValue("blob"))
 	if err != nil {
@@ -37,7 +39,11 @@ func (s *server) download(w http.ResponseWriter, r *http.Request) error {
 	case b.Blurhash == "":
 		return catalog.ErrNotFound
 	}
-	return s.serveObject(w, r, catalog.ThumbnailKey(b.ObjectKey), "image/jpeg", hash.String()+".thumb")
+	key := catalog.ThumbnailKey(b.ObjectKey)
+	if b.Type == "image/jpeg" {
+		return s.serveObject(w, r, key, b.Type, hash.String()+".thumb")
+	}
+	return s.serveObject(w, r, key, "", hash.String()+".thumb") // it is a PNG if the image has transparency
 }
 
 // findReadable returns a blob that the client may download, and whether that depends on the
@@ -69,10 +75,11 @@ func (s *server) findReadable(r *http.Request, hash blossom.Hash) (b catalog.Blo
 	return b, b.InChannel, err
 }
 
+// serveObject detects an empty mediaType from the object, which must then be one that the relay has encoded.
 func (s *server) serveObject(w http.ResponseWriter, r *http.Request, key, mediaType, etag string) error {
 	h := w.Header()
 	// A signed URL is valid only for GET. The web app's security policy forbids other origins.
-	canRedirect := r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Site") != "same-origin"
+	canRedirect := r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Site") != "same-origin" && mediaType != ""
 	if bucket, ok := s.Catalog.Objects.(*objstore.S3); ok && s.cfg.RedirectTTL > 0 && canRedirect {
 		url, err := bucket.SignedURL(r.Context(), key, mediaType, disposition(mediaType), s.cfg.RedirectTTL)
 		if err != nil {
@@ -90,6 +97,15 @@ func (s *server) serveObject(w http.ResponseWriter, r *http.Request, key, mediaT
 		return fault.Wrap(fault.Overloaded, "", err)
 	}
 	defer object.Close()
+	var content io.ReadSeeker = object
+	if mediaType == "" {
+		data, err := io.ReadAll(object)
+		if err != nil {
+			return fault.Wrap(fault.Overloaded, "", err)
+		}
+		mediaType = http.DetectContentType(data)
+		content = bytes.NewReader(data)
+	}
 	h.Set("Content-Type", mediaType)
 	h.Set("Content-Disposition", disposition(mediaType))
 	h.Set("Content-Security-Policy", "default-src 'none'")
@@ -98,7 +114,7 @@ func (s *server) serveObject(w http.ResponseWriter, r *http.Request, key, mediaT
 	if strings.Contains(r.Header.Get("Range"), ",") {
 		r.Header.Del("Range") // each range would be a separate S3 request
 	}
-	http.ServeContent(w, r, "", time.Time{}, object)
+	http.ServeContent(w, r, "", time.Time{}, content)
 	return nil
 }
 

@@ -20,7 +20,7 @@ export function freeImages(keep = 0) {
   }
 }
 
-/** Returns the blob name of an image's thumbnail, a JPEG of at most 320 pixels on each side. */
+/** Returns the blob name of an image's thumbnail, a JPEG or PNG of at most 320 pixels on each side. */
 export const thumbnailOf = (hash: string) => `${hash}.thumb.jpg`;
 
 /** Loads a small image by its blob name, and caches it. */
