@@ -64,10 +64,10 @@ func TestCheckHTTPAuth(t *testing.T) {
 		},
 		"wrong kind": {httpAuth(t, requestURL, "GET", nostrtest.Kind(nostr.KindAuth)), nil, auth.ErrKind},
 		"too old": {
-			httpAuth(t, requestURL, "GET", nostrtest.CreatedAt(nostrtest.Epoch-61)), nil, auth.ErrTime,
+			httpAuth(t, requestURL, "GET", nostrtest.CreatedAt(nostrtest.Epoch-121)), nil, auth.ErrTime,
 		},
 		"too new": {
-			httpAuth(t, requestURL, "GET", nostrtest.CreatedAt(nostrtest.Epoch+61)), nil, auth.ErrTime,
+			httpAuth(t, requestURL, "GET", nostrtest.CreatedAt(nostrtest.Epoch+121)), nil, auth.ErrTime,
 		},
 		"other method": {httpAuth(t, requestURL, "POST"), nil, auth.ErrMethod},
 		"two methods":  {httpAuth(t, requestURL, "GET", nostrtest.Tag("method", "GET")), nil, auth.ErrMethod},

@@ -22,8 +22,9 @@ var (
 )
 
 const (
-	// HTTPWindow is the maximum clock skew for a NIP-98 event, as suggested by the NIP.
-	HTTPWindow = 60 * time.Second
+	// HTTPWindow is the maximum clock skew for a NIP-98 event. The NIP suggests one minute, and Buzz's
+	// clients expect two.
+	HTTPWindow = 2 * time.Minute
 	// maxHTTPHeader is the maximum size of an authentication header, in bytes.
 	maxHTTPHeader = 16 << 10
 )

@@ -20,7 +20,7 @@ import (
 )
 
 // Authorization returns the NIP-98 Authorization header for one request to an absolute URL. Pass a
-// nil body for a request that has none. Apiary accepts each header once, within 60 seconds.
+// nil body for a request that has none. Apiary accepts each header once, within two minutes.
 func (c Config) Authorization(method, url string, body []byte) (string, error) {
 	// Without the nonce, two identical requests in the same second would look like a replay.
 	tags := nostr.Tags{{"u", url}, {"method", method}, {"nonce", rand.Text()}}
