@@ -63,7 +63,8 @@ func (c *TagCondition) match(tags Tags) bool {
 		if len(t) < 2 {
 			continue
 		}
-		if code, ok := TagCode(t[0]); ok && code == c.Name && slices.Contains(c.Values, t[1]) {
+		if code, ok := TagCode(t[0]); ok && code == c.Name && slices.Contains(c.Values, t[1]) &&
+			!tags.IsAttribution(t) {
 			return true
 		}
 	}

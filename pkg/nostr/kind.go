@@ -72,7 +72,7 @@ const (
 	KindArchivedIdentities       Kind = 13535 // NIP-IA list of archived identities, signed by the relay
 	KindPresence                 Kind = 20001 // user presence
 	KindTyping                   Kind = 20002 // typing indicator
-	KindAgentPresence            Kind = 20003 // unsupported: presence of the author's agents
+	KindAgentPresence            Kind = 20003 // presence of the author's agents
 	KindReadPositions            Kind = 20078 // notice that a user's read positions moved, signed by the relay
 	KindLiveGiftWrap             Kind = 21059 // NIP-59 ephemeral gift wrap
 	KindAuth                     Kind = 22242 // NIP-42 client authentication

@@ -120,7 +120,6 @@ func TestSubmit_RejectsWebSocketOnlyKinds(t *testing.T) {
 		for kind, message := range map[nostr.Kind]string{
 			nostr.KindGiftWrap: "invalid: kind 1059 is only accepted via WebSocket",
 			nostr.KindPresence: "invalid: kind 20001 is only accepted via WebSocket",
-			nostr.KindTyping:   "invalid: kind 20002 is only accepted via WebSocket",
 		} {
 			status, v := postEvent(gw, "alice", nostrtest.Event(t, "alice", nostrtest.Kind(kind)))
 			require.Equal(t, http.StatusBadRequest, status)

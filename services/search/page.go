@@ -75,6 +75,8 @@ func (s *Service) parsePage(req *searchv1.ReadPageRequest) (p page.Request, err 
 		err = errors.New("replies require a root")
 	case req.GetReplies() != nil:
 		p.Replies, err = parseReplyRows(req.GetReplies(), p.Timeline)
+	case req.GetThreads() != nil:
+		p.ThreadsOf, err = parseThreadRoots(req.GetThreads())
 	}
 	return p, err
 }
@@ -122,6 +124,17 @@ func parseReplyRows(rows *searchv1.ReplyRows, in api.Timeline) (*store.Page, err
 		NewestFirst: rows.GetNewestFirst(), AfterCreatedAt: rows.GetAfterCreatedAt(), AfterID: rows.GetAfterId(),
 		Limit: int(rows.GetLimit()),
 	}, nil
+}
+
+func parseThreadRoots(roots *searchv1.ThreadRoots) ([]nostr.ID, error) {
+	if len(roots.GetReplyIds()) > maxReplies {
+		return nil, fmt.Errorf("request has more than %d replies", maxReplies)
+	}
+	ids := make([]nostr.ID, len(roots.GetReplyIds()))
+	for i, id := range roots.GetReplyIds() {
+		ids[i] = api.IDOf(id)
+	}
+	return ids, nil
 }
 
 func isOptionalID(id []byte) bool { return len(id) == 0 || len(id) == len(nostr.ID{}) }

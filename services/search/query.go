@@ -207,10 +207,14 @@ func join(ranked [][]store.Event, rest iter.Seq[*store.Event]) iter.Seq[*store.E
 	}
 }
 
-// limit returns f's limit, capped at the configured maximum.
+// limit returns f's limit, capped at the configured maximum. Only its author reads application data, and a
+// snapshot of it must come from one statement, so it has a higher cap.
 func (s *Service) limit(f *nostr.Filter) int {
-	if f.Limit == nil {
+	switch {
+	case f.Limit == nil:
 		return s.cfg.MaxLimit
+	case slices.Equal(f.Kinds, []nostr.Kind{nostr.KindReadState}):
+		return min(*f.Limit, max(s.cfg.MaxLimit, maxPagedEvents))
 	}
 	return min(*f.Limit, s.cfg.MaxLimit)
 }

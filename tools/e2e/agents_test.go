@@ -204,11 +204,11 @@ func testObserverFrames(t *testing.T, c *e2e.Cluster) {
 			nostrtest.Tag("frame", frameType), encrypted(frameType))
 	}
 	const gated = "restricted: p-gated events require #p matching your pubkey"
-	require.Equal(t, gated, mallory.RequireRejected(kindAddressedTo(nostr.KindAgentFrame, bob)))
 	require.Equal(t, gated, mallory.RequireRejected(nostr.Filter{Kinds: []nostr.Kind{nostr.KindAgentFrame}}))
 	atOwner, atAgent := owner.Subscribe(kindAddressedTo(nostr.KindAgentFrame, bob)),
 		agent.Subscribe(kindAddressedTo(nostr.KindAgentFrame, bot))
-	wide := mallory.Subscribe(byAuthor(bot, bob))
+	wide := mallory.Subscribe(byAuthor(bot, bob), kindAddressedTo(nostr.KindAgentFrame, bob),
+		kindAddressedTo(nostr.KindAgentFrame, bot))
 
 	for desc, event := range map[string]*nostr.Event{
 		"wrong recipient":    frame(agent, user(t, "mallory"), bot, "telemetry"),

@@ -49,7 +49,7 @@ func testBuzzFilters(t *testing.T, c *e2e.Cluster) {
 // testLaterBuzzRequests sends what Buzz's later clients send without checking that the relay supports it.
 func testLaterBuzzRequests(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	name, guest := user(t, "alice"), user(t, "guest")
+	name := user(t, "alice")
 	alice := e2e.Dial(t, c.Gateway(0), name)
 	h := channelID(t)
 	in := nostrtest.Channel(h)
@@ -67,21 +67,9 @@ func testLaterBuzzRequests(t *testing.T, c *e2e.Cluster) {
 		return alice.Publish(alice.Sign(nostrtest.Kind(nostr.KindEditMetadata), in, nostrtest.Tag("name", h),
 			nostrtest.Tag(tag...)))
 	}
-	for _, tag := range [][]string{{"join_role", "guest"}, {"unlisted", "true"}, {"auto_join", "true"}} {
-		require.Regexp(t, "^invalid: ", edit(tag...).Message, tag)
-	}
-	for _, tag := range [][]string{{"join_role", "member"}, {"t", "label"}, {"d", h}} {
-		require.Empty(t, edit(tag...).Message, tag)
-	}
-
-	alice.MustPublish(nostrtest.Kind(nostr.KindPutUser), in, nostrtest.Tag("p", nostrtest.PubKey(guest).String()),
-		nostrtest.Tag("role", "guest"))
-	e2e.Dial(t, c.Gateway(0), guest).MustPublish(nostrtest.Kind(nostr.KindChat), in)
-
-	status, body := e2e.Post(t, c.Gateway(1), "localhost", name, "/query",
-		`[{"kinds":[39005],"#h":["`+h+`"],"ids":["`+message.ID.String()+`"],"resolve_thread_roots":true}]`)
-	require.Equal(t, http.StatusBadRequest, status)
-	require.Contains(t, body, "resolve_thread_roots")
+	require.Regexp(t, "^invalid: ", edit("unlisted", "true").Message)
+	require.Empty(t, edit("join_role", "member").Message)
+	require.Empty(t, edit("d", h).Message)
 }
 
 func testSearchFindsCanvasesAndDiffs(t *testing.T, c *e2e.Cluster) {

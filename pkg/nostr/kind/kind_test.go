@@ -90,7 +90,7 @@ func TestList(t *testing.T) {
 		return r.Readers == kind.Parties
 	}))
 	require.Equal(t, []nostr.Kind{1984, 42000}, list(func(r kind.Rules) bool { return r.Readers == kind.Moderators }))
-	require.Equal(t, []nostr.Kind{1059, 20078, 24200, 30361, 30622, 44100, 44101, 44200}, list(func(r kind.Rules) bool {
+	require.Equal(t, []nostr.Kind{1059, 20078, 30361, 30622, 44100, 44101, 44200}, list(func(r kind.Rules) bool {
 		return r.Constraint == kind.OwnP
 	}))
 	require.Equal(t, []nostr.Kind{22242, 24242, 24243, 24245, 27235, 27236}, list(func(r kind.Rules) bool {

@@ -154,6 +154,8 @@ const (
 	OwnAuthor
 	// OwnAuthorOrP requires either OwnAuthor or OwnP.
 	OwnAuthorOrP
+	// AnyP requires a non-empty #p list.
+	AnyP
 )
 
 // Rejection messages. Clients match these strings.
@@ -173,7 +175,8 @@ const (
 //   - filters with IDs, unless they list an Owner kind
 //   - filters that mix OwnAuthor kinds with other allowed kinds
 func FilterRejection(f *nostr.Filter, keys []nostr.PubKey) string {
-	ownP := isOwnP(f, keys)
+	recipients, _ := f.Tag('p')
+	ownP := isOwnP(recipients, keys)
 	ownAuthor := isOwn(f.Authors, keys)
 	hasOtherKinds := false
 	for _, k := range f.Kinds {
@@ -181,7 +184,7 @@ func FilterRejection(f *nostr.Filter, keys []nostr.PubKey) string {
 		hasOtherKinds = hasOtherKinds || r.Constraint != OwnAuthor
 		switch {
 		case len(f.IDs) > 0 && r.Readers != Owner:
-		case r.Constraint == OwnP && !ownP:
+		case r.Constraint == OwnP && !ownP, r.Constraint == AnyP && len(recipients) == 0:
 			return msgRequireP
 		case r.Constraint == OwnAuthorOrP && !ownP && !ownAuthor:
 			return msgRequireAuthorOrP
@@ -198,8 +201,7 @@ func isOwn(wanted, keys []nostr.PubKey) bool {
 	return len(wanted) > 0 && !slices.ContainsFunc(wanted, func(k nostr.PubKey) bool { return !slices.Contains(keys, k) })
 }
 
-func isOwnP(f *nostr.Filter, keys []nostr.PubKey) bool {
-	values, _ := f.Tag('p')
+func isOwnP(values []string, keys []nostr.PubKey) bool {
 	return len(values) > 0 && !slices.ContainsFunc(values, func(v string) bool {
 		key, err := nostr.ParsePubKey(v)
 		return err != nil || !slices.Contains(keys, key)

@@ -260,7 +260,11 @@ var standardKinds = []Info{
 		Rules: Rules{Scope: Global, Sender: Relay},
 	},
 	{First: nostr.KindPresence, Name: "Presence", Description: "user presence", Rules: Rules{Sender: WebSocketOnly}},
-	{First: nostr.KindTyping, Name: "Typing", Description: "typing indicator", Rules: Rules{Sender: WebSocketOnly}},
+	{First: nostr.KindTyping, Name: "Typing", Description: "typing indicator"},
+	{
+		First: nostr.KindAgentPresence, Name: "AgentPresence", Description: "presence of the author's agents",
+		Rules: Rules{Scope: Global, Sender: WebSocketOnly},
+	},
 	{
 		First: nostr.KindReadPositions, Name: "ReadPositions", Description: "notice that read positions moved",
 		Rules: Rules{Scope: Global, Sender: Relay, Readers: Owner, Constraint: OwnP},
@@ -280,10 +284,8 @@ var standardKinds = []Info{
 	{
 		First: nostr.KindAgentFrame, Name: "AgentFrame",
 		Description: "encrypted agent telemetry or control", Source: "NIP-AO",
-		Rules: Rules{
-			Scope: Global, Sender: WebSocketOnly, Readers: Parties, Constraint: OwnP,
-			Shape: Shape{OneP: true, Encrypted: true},
-		},
+		// An owner subscribes to their agents' keys, to get the commands that their other devices send.
+		Rules: Rules{Scope: Global, Readers: Parties, Constraint: AnyP, Shape: Shape{OneP: true, Encrypted: true}},
 	},
 	{
 		// The relay signs it with the agent's key.

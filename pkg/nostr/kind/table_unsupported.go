@@ -39,11 +39,6 @@ var unsupportedKinds = []Info{
 		Rules:       Rules{Scope: Global, Sender: Unsupported, Readers: Author},
 	},
 	{
-		First: nostr.KindAgentPresence, Name: "AgentPresence",
-		Description: "presence of the author's agents",
-		Rules:       Rules{Scope: Global, Sender: Unsupported},
-	},
-	{
 		First: nostr.KindReadStateChanged, Name: "ReadStateChanged",
 		Description: "notice that read state in /buzz/v1 changed",
 		Rules:       Rules{Scope: Global, Sender: Unsupported},

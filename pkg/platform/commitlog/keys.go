@@ -104,7 +104,7 @@ func appendTagKeys(keys []int64, salt Salt, ev *Event) []int64 {
 	start := len(keys)
 	canMention := ev.ChannelID != 0 && slices.Contains(mentionKinds, ev.Event.Kind)
 	for _, tag := range ev.Event.Tags {
-		if code, ok := nostr.TagCode(tag.Key()); ok && len(tag) > 1 && code != 'h' {
+		if code, ok := nostr.TagCode(tag.Key()); ok && len(tag) > 1 && code != 'h' && !ev.Event.Tags.IsAttribution(tag) {
 			key := IndexKey(salt, code, tag[1])
 			keys = append(keys, key)
 			if canMention && (tag.Key() == "p" || tag.Key() == api.GroupTag) {

@@ -117,6 +117,6 @@ var (
 	}
 	constraints = map[kind.Constraint]string{
 		kind.Unconstrained: "", kind.OwnP: "own `#p`", kind.OwnAuthor: "own `authors`",
-		kind.OwnAuthorOrP: "own `#p` or `authors`",
+		kind.OwnAuthorOrP: "own `#p` or `authors`", kind.AnyP: "any `#p`",
 	}
 )

@@ -32,6 +32,8 @@ type extension struct {
 	Summaries  bool    `json:"include_summaries"`
 
 	SearchMode string `json:"search_mode"`
+	SearchSort string `json:"search_sort"`
+	SearchFrom string `json:"search_from"`
 
 	FeedTypes []string `json:"feed_types"`
 
@@ -40,6 +42,14 @@ type extension struct {
 	DepthLimit *uint32 `json:"depth_limit"`
 	Cursor     *int64  `json:"thread_cursor"`
 	CursorID   *string `json:"thread_cursor_id"`
+
+	ResolveThreadRoots bool `json:"resolve_thread_roots"`
+
+	ReadStateSnapshot *int `json:"read_state_snapshot"`
+	EffectiveEdit     *int `json:"effective_edit"`
+
+	// names lists the fields that the filter has.
+	names []string
 }
 
 // aliases maps the alternative spellings that some clients use to field names.
@@ -51,7 +61,8 @@ var aliases = map[string]string{
 // extensions lists all extension field names, including aliases.
 var extensions = slices.AppendSeq([]string{
 	"before_id", "page", "top_level", "include_aux", "include_summaries", "depth_limit", "thread_cursor",
-	"thread_cursor_id", "search_mode", "feed_types", "thread_window",
+	"thread_cursor_id", "search_mode", "feed_types", "thread_window", "search_sort", "search_from",
+	"resolve_thread_roots", "read_state_snapshot", "effective_edit",
 }, maps.Keys(aliases))
 
 // splitExtensions splits a JSON array of filters into the plain filters, as JSON, and their
@@ -114,7 +125,7 @@ func stripExtensions(rest []byte, object json.RawMessage) ([]byte, *extension, e
 	if len(taken.names) == 0 {
 		return rest, nil, nil
 	}
-	var e extension
+	e := extension{names: taken.names}
 	if err := json.Unmarshal(slices.Concat([]byte{'{'}, taken.text, []byte{'}'}), &e); err != nil {
 		field := "an extension"
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
@@ -144,11 +155,29 @@ func (f *fields) add(name string, value json.RawMessage) error {
 	return nil
 }
 
-// paging validates page, before_id and search_mode.
+// checkSearch validates the options of a search.
+func (e *extension) checkSearch(f *nostr.Filter) error {
+	for _, option := range []struct{ name, value, first, second string }{
+		{"search_mode", e.SearchMode, "prefix", "fulltext"},
+		{"search_sort", e.SearchSort, "newest", "relevance"},
+		{"search_from", e.SearchFrom, "people", "agents"},
+	} {
+		if option.value != "" && (option.value != option.first && option.value != option.second || f.Search == "") {
+			return fault.New(fault.Invalid,
+				fmt.Sprintf("%s must be %s or %s, and requires search", option.name, option.first, option.second))
+		}
+	}
+	return nil
+}
+
+// paging validates page, before_id and the options of a search.
 func (e *extension) paging(f *nostr.Filter, cfg *Config) (*searchv1.Paging, error) {
-	p := &searchv1.Paging{Prefix: e.SearchMode == "prefix"}
-	if e.SearchMode != "" && (!p.GetPrefix() && e.SearchMode != "fulltext" || f.Search == "") {
-		return nil, fault.New(fault.Invalid, "search_mode must be prefix or fulltext, and requires search")
+	if err := e.checkSearch(f); err != nil {
+		return nil, err
+	}
+	p := &searchv1.Paging{Prefix: e.SearchMode == "prefix", NewestFirst: e.SearchSort == "newest"}
+	if e.SearchFrom != "" {
+		p.ByPrograms = new(e.SearchFrom == "agents")
 	}
 	if e.BeforeID != nil {
 		id, err := nostr.ParseID(*e.BeforeID)
@@ -251,6 +280,20 @@ func (e *extension) thread(f *nostr.Filter) (t query.Thread, err error) {
 		t.AfterID = id[:]
 	}
 	return t, nil
+}
+
+// maxResolvedReplies is the maximum number of IDs in a resolve_thread_roots filter.
+const maxResolvedReplies = 100
+
+// threadRoots validates a resolve_thread_roots filter, and returns its channel.
+func (e *extension) threadRoots(f *nostr.Filter) (string, error) {
+	channels, _ := f.Tag('h')
+	if !slices.Equal(f.Kinds, []nostr.Kind{nostr.KindThreadSummary}) || len(channels) != 1 || len(f.Tags) != 1 ||
+		len(f.IDs) == 0 || len(f.IDs) > maxResolvedReplies || len(f.Authors) > 0 || narrowsResults(f) || len(e.names) > 1 {
+		return "", fault.New(fault.Invalid, fmt.Sprintf(
+			"resolve_thread_roots requires only kind 39005, one #h channel and 1 to %d ids", maxResolvedReplies))
+	}
+	return channels[0], nil
 }
 
 func (e *extension) isThreadWindow() bool { return e != nil && e.ThreadWindow }

@@ -34,6 +34,9 @@ func (a *API) query(
 	if err != nil {
 		return out, err
 	}
+	if slices.ContainsFunc(exts, (*extension).hasEnvelope) {
+		return a.envelope(ctx, req, filters, exts)
+	}
 	parts, err := a.split(req, filters, exts)
 	if err != nil {
 		return out, err
@@ -133,6 +136,13 @@ func (a *API) extendedQuery(req request, f *nostr.Filter, e *extension) (subquer
 	switch {
 	case f.Graph != nil:
 		return nil, fault.New(fault.Invalid, "invalid filters: _graph can be combined only with limit")
+	case (e.SearchSort != "" || e.SearchFrom != "") && f.Search == "":
+		return nil, e.checkSearch(f)
+	case e.ResolveThreadRoots:
+		channel, err := e.threadRoots(f)
+		return func(ctx context.Context, each func([]byte) error) error {
+			return a.Queries.ThreadsOf(ctx, c, channel, f.IDs, each)
+		}, err
 	case e.ThreadWindow:
 		w, err := e.threadWindow(f)
 		return func(ctx context.Context, each func([]byte) error) error {

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc/nostrpb"
+	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 )
 
 // infoMediaType is the media type of the NIP-11 document.
@@ -58,6 +59,15 @@ type document struct {
 	Version       string          `json:"version"`
 	Limitation    limitation      `json:"limitation"`
 	Retention     []retentionRule `json:"retention,omitempty"`
+	Snapshot      snapshotInfo    `json:"read_state_snapshot"`
+}
+
+// snapshotInfo advertises the filter field read_state_snapshot (NIP-RS).
+type snapshotInfo struct {
+	Version   int    `json:"version"`
+	Community string `json:"community_id"`
+	MaxEvents int    `json:"max_events"`
+	MaxBytes  int    `json:"max_event_array_bytes"`
 }
 
 // retentionRule gives the lifetime of some kinds, or of all others, in seconds. null is forever.
@@ -120,6 +130,9 @@ func (i *Info) render(c *Community) ([]byte, error) {
 		Software:      i.Software,
 		Version:       i.Version,
 		Retention:     rules,
+		Snapshot: snapshotInfo{
+			Version: 1, Community: c.UUID, MaxEvents: query.MaxSnapshotEvents, MaxBytes: query.MaxSnapshotBytes,
+		},
 		Limitation: limitation{
 			MaxMessageLength:      i.Wire.Frame,
 			MaxSubscriptions:      i.MaxSubs,

@@ -66,6 +66,19 @@ func (e *Executor) Window(ctx context.Context, c Caller, w Window, emit EmitFunc
 	return e.emitPage(ctx, page, append(summaries(channels[0], page), windowBounds(channels[0], w, pagination)), emit)
 }
 
+// ThreadsOf emits the summary of each thread in channel that has or had one of replies, even if the thread is
+// now empty. It emits nothing for a missing or unreadable channel.
+func (e *Executor) ThreadsOf(ctx context.Context, c Caller, channel string, replies []nostr.ID, emit EmitFunc) error {
+	page, err := e.readPage(ctx, c, &searchv1.ReadPageRequest{
+		Channel: channel, Summaries: true,
+		Rows: &searchv1.ReadPageRequest_Threads{Threads: &searchv1.ThreadRoots{ReplyIds: nostr.ByteSlices(replies)}},
+	})
+	if err != nil {
+		return err
+	}
+	return e.emitOverlays(ctx, emit, summaries(channel, page))
+}
+
 // summaries returns the unsigned thread summaries of a page.
 func summaries(channel string, page *searchv1.ReadPageResponse) (overlays []*ingestv1.Overlay) {
 	for _, t := range page.GetThreads() {
@@ -74,8 +87,12 @@ func summaries(channel string, page *searchv1.ReadPageResponse) (overlays []*ing
 		for k, key := range t.GetParticipants() {
 			participants[k] = `"` + hex.EncodeToString(key) + `"`
 		}
-		content := fmt.Sprintf(`{"reply_count":%d,"descendant_count":%d,"last_reply_at":%d,"participants":[%s]}`,
-			t.GetReplies(), t.GetDescendants(), t.GetLastReplyAt(), strings.Join(participants, ","))
+		lastReplyAt := "null" // as in the summary that ingest publishes, which has the same created_at
+		if len(participants) > 0 {
+			lastReplyAt = strconv.FormatInt(t.GetLastReplyAt(), 10)
+		}
+		content := fmt.Sprintf(`{"reply_count":%d,"descendant_count":%d,"last_reply_at":%s,"participants":[%s]}`,
+			t.GetReplies(), t.GetDescendants(), lastReplyAt, strings.Join(participants, ","))
 		overlays = append(overlays, &ingestv1.Overlay{
 			Kind: uint32(nostr.KindThreadSummary), Content: content, CreatedAt: t.GetSummaryAt(),
 			Tags: []*ingestv1.OverlayTag{

@@ -31,6 +31,8 @@ type Request struct {
 	History *api.HistoryRequest
 	Window  *Window
 	Replies *store.Page
+	// ThreadsOf, if set, replaces the rows with the summaries of the threads that have or had these replies.
+	ThreadsOf []nostr.ID
 
 	Related, Summaries bool
 	// MaxBytes limits the JSON of a window's rows. The last row may cross it.
@@ -92,6 +94,8 @@ func (b *builder) readRows(ctx context.Context) error {
 		return b.readHistory(ctx)
 	case b.Window != nil:
 		return b.readWindow(ctx)
+	case len(b.ThreadsOf) > 0:
+		return b.readRoots(ctx)
 	}
 	if !b.Thread.IsZero() {
 		b.targets = append(b.targets, b.Thread)

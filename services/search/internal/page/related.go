@@ -92,7 +92,15 @@ type threadRow struct {
 	Authors []byte
 }
 
-// sqlThreads summarizes the threads with roots $2 at time $3. It checks no access. The stored counts include
+type threadsArgs struct {
+	Community tenant.ID
+	Roots     []nostr.ID
+	Now       int64
+	// Empty includes the threads that have no replies left.
+	Empty bool
+}
+
+// sqlThreads summarizes the threads with @roots. It checks no access. The stored counts include
 // expired replies until they are purged, so each of those counts as a change.
 //
 // Our own API returns summaries as plain data, but Buzz's clients expect each as an event that the
@@ -102,21 +110,21 @@ type threadRow struct {
 // and never invalidates it. Signing each summary anew would take two thirds of a page's time. If a
 // failover or a restore loses a reply, a client can show the higher count until it reloads or the
 // thread changes.
-var sqlThreads = stmt.Query3[tenant.ID, []nostr.ID, int64, threadRow](`
+var sqlThreads = stmt.Query[threadsArgs, threadRow](`
 SELECT c.id, c.replies - x.replies AS replies, c.descendants - x.descendants AS descendants,
     c.summary_at + x.descendants AS summary_at, newest.last_reply_at, newest.authors
-FROM unnest($2::bytea[]) WITH ORDINALITY AS q (id, n)
-JOIN ingest.reply_counts_by_id($1, q.id) AS c ON c.descendants > 0
+FROM unnest(@roots::bytea[]) WITH ORDINALITY AS q (id, n)
+JOIN ingest.reply_counts_by_id(@community, q.id) AS c ON c.descendants > 0 OR @empty
 CROSS JOIN LATERAL (
     SELECT count(*) FILTER (WHERE x.parent_id = c.id) AS replies, count(*) AS descendants FROM ingest.replies x
-    WHERE x.community_id = $1 AND x.root_id = c.id AND x.expires_at <= $3
+    WHERE x.community_id = @community AND x.root_id = c.id AND x.expires_at <= @now
 ) AS x
 CROSS JOIN LATERAL (
-    SELECT max(r.created_at) AS last_reply_at, string_agg(r.pubkey, '') AS authors FROM (
+    SELECT coalesce(max(r.created_at), 0) AS last_reply_at, string_agg(r.pubkey, '') AS authors FROM (
         SELECT r.created_at, r.pubkey FROM ingest.replies r
-        WHERE r.community_id = $1 AND r.root_id = c.id AND `+access.Unexpired("r", "$3")+`
+        WHERE r.community_id = @community AND r.root_id = c.id AND `+access.Unexpired("r", "@now")+`
         ORDER BY r.created_at DESC, r.id DESC LIMIT 32
-    ) AS r HAVING count(*) > 0
+    ) AS r HAVING count(*) > 0 OR @empty
 ) AS newest
 ORDER BY q.n`, stmt.Uses("replies_expiring", "replies_root"))
 
@@ -125,7 +133,8 @@ func (b *builder) queueThreads(batch *pgx.Batch) {
 	if !b.Summaries || len(b.rows) == 0 {
 		return
 	}
-	sqlThreads(b.Reader.Community, b.rows, b.Reader.Now).QueueEach(batch, func(row threadRow) error {
+	args := threadsArgs{Community: b.Reader.Community, Roots: b.rows, Now: b.Reader.Now, Empty: len(b.ThreadsOf) > 0}
+	sqlThreads(args).QueueEach(batch, func(row threadRow) error {
 		var participants [][]byte
 		for key := range slices.Chunk(row.Authors, len(nostr.PubKey{})) {
 			isListed := slices.ContainsFunc(participants, func(p []byte) bool { return bytes.Equal(p, key) })

@@ -127,7 +127,7 @@ func (e *Engine) publishAsOwner(ctx context.Context, r *run, d draft) (*ingestv1
 func (e *Engine) post(ctx context.Context, r *run, channel, text string, tags nostr.Tags) (fields, error) {
 	// Clients sort by created_at, so a run's messages need distinct seconds to appear in order.
 	at := max(r.stepStartedAt.Unix(), r.LastMessageAt+1)
-	tags = append(nostr.Tags{{"p", hex.EncodeToString(r.owner)}, {"h", channel}, {"buzz:workflow", "true"}}, tags...)
+	tags = slices.Concat(nostr.AttributionTags(nostr.PubKey(r.owner)), nostr.Tags{{"h", channel}}, tags)
 	result, err := e.publishAsOwner(ctx, r, draft{nostr.KindChat, at, tags, text})
 	if err != nil {
 		return nil, err

@@ -38,6 +38,7 @@ type ReadPageRequest struct {
 	//	*ReadPageRequest_Timeline
 	//	*ReadPageRequest_Window
 	//	*ReadPageRequest_Replies
+	//	*ReadPageRequest_Threads
 	Rows isReadPageRequest_Rows `protobuf_oneof:"rows"`
 	// root is the 32-byte ID of the thread's root, or empty for the channel's top level.
 	Root []byte `protobuf:"bytes,7,opt,name=root,proto3" json:"root,omitempty"`
@@ -134,6 +135,15 @@ func (x *ReadPageRequest) GetReplies() *ReplyRows {
 	return nil
 }
 
+func (x *ReadPageRequest) GetThreads() *ThreadRoots {
+	if x != nil {
+		if x, ok := x.Rows.(*ReadPageRequest_Threads); ok {
+			return x.Threads
+		}
+	}
+	return nil
+}
+
 func (x *ReadPageRequest) GetRoot() []byte {
 	if x != nil {
 		return x.Root
@@ -174,11 +184,18 @@ type ReadPageRequest_Replies struct {
 	Replies *ReplyRows `protobuf:"bytes,6,opt,name=replies,proto3,oneof"`
 }
 
+type ReadPageRequest_Threads struct {
+	// threads serves Buzz's clients.
+	Threads *ThreadRoots `protobuf:"bytes,10,opt,name=threads,proto3,oneof"`
+}
+
 func (*ReadPageRequest_Timeline) isReadPageRequest_Rows() {}
 
 func (*ReadPageRequest_Window) isReadPageRequest_Rows() {}
 
 func (*ReadPageRequest_Replies) isReadPageRequest_Rows() {}
+
+func (*ReadPageRequest_Threads) isReadPageRequest_Rows() {}
 
 // TimelineRows selects rows in arrival order. With no anchor, it selects the newest ones. The rows
 // end early after 1 MiB on either side of the anchor. The read fails with NOT_FOUND if the channel
@@ -413,6 +430,53 @@ func (x *ReplyRows) GetNewestFirst() bool {
 	return false
 }
 
+// ThreadRoots selects no rows, but the summaries of the threads that have or had some replies. It
+// includes a thread that is now empty.
+type ThreadRoots struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// reply_ids holds up to 500 IDs of 32 bytes. The replies may have been deleted.
+	ReplyIds      [][]byte `protobuf:"bytes,1,rep,name=reply_ids,json=replyIds,proto3" json:"reply_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ThreadRoots) Reset() {
+	*x = ThreadRoots{}
+	mi := &file_apiary_search_v1_page_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ThreadRoots) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ThreadRoots) ProtoMessage() {}
+
+func (x *ThreadRoots) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_search_v1_page_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ThreadRoots.ProtoReflect.Descriptor instead.
+func (*ThreadRoots) Descriptor() ([]byte, []int) {
+	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ThreadRoots) GetReplyIds() [][]byte {
+	if x != nil {
+		return x.ReplyIds
+	}
+	return nil
+}
+
 // ReadPageResponse is a page. It ends with the event that crosses 6 MiB, and has no duplicates.
 type ReadPageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -441,7 +505,7 @@ type ReadPageResponse struct {
 
 func (x *ReadPageResponse) Reset() {
 	*x = ReadPageResponse{}
-	mi := &file_apiary_search_v1_page_proto_msgTypes[4]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -453,7 +517,7 @@ func (x *ReadPageResponse) String() string {
 func (*ReadPageResponse) ProtoMessage() {}
 
 func (x *ReadPageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_page_proto_msgTypes[4]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -466,7 +530,7 @@ func (x *ReadPageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadPageResponse.ProtoReflect.Descriptor instead.
 func (*ReadPageResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{4}
+	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ReadPageResponse) GetRows() [][]byte {
@@ -557,7 +621,7 @@ type ChannelStatus struct {
 
 func (x *ChannelStatus) Reset() {
 	*x = ChannelStatus{}
-	mi := &file_apiary_search_v1_page_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -569,7 +633,7 @@ func (x *ChannelStatus) String() string {
 func (*ChannelStatus) ProtoMessage() {}
 
 func (x *ChannelStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_page_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -582,7 +646,7 @@ func (x *ChannelStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelStatus.ProtoReflect.Descriptor instead.
 func (*ChannelStatus) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{5}
+	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ChannelStatus) GetRole() string {
@@ -654,7 +718,7 @@ type Huddle struct {
 
 func (x *Huddle) Reset() {
 	*x = Huddle{}
-	mi := &file_apiary_search_v1_page_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -666,7 +730,7 @@ func (x *Huddle) String() string {
 func (*Huddle) ProtoMessage() {}
 
 func (x *Huddle) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_page_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -679,7 +743,7 @@ func (x *Huddle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Huddle.ProtoReflect.Descriptor instead.
 func (*Huddle) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{6}
+	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Huddle) GetId() string {
@@ -711,7 +775,7 @@ type Placeholder struct {
 
 func (x *Placeholder) Reset() {
 	*x = Placeholder{}
-	mi := &file_apiary_search_v1_page_proto_msgTypes[7]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -723,7 +787,7 @@ func (x *Placeholder) String() string {
 func (*Placeholder) ProtoMessage() {}
 
 func (x *Placeholder) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_page_proto_msgTypes[7]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -736,7 +800,7 @@ func (x *Placeholder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placeholder.ProtoReflect.Descriptor instead.
 func (*Placeholder) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{7}
+	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Placeholder) GetId() []byte {
@@ -769,7 +833,7 @@ type Thread struct {
 	Replies uint32 `protobuf:"varint,2,opt,name=replies,proto3" json:"replies,omitempty"`
 	// descendants is the number of replies at any depth.
 	Descendants uint32 `protobuf:"varint,3,opt,name=descendants,proto3" json:"descendants,omitempty"`
-	// last_reply_at is the created_at of the newest reply.
+	// last_reply_at is the created_at of the newest reply, or 0 if there is none.
 	LastReplyAt int64 `protobuf:"varint,4,opt,name=last_reply_at,json=lastReplyAt,proto3" json:"last_reply_at,omitempty"`
 	// participants lists up to 10 authors of the newest 32 replies, most recent first.
 	Participants [][]byte `protobuf:"bytes,5,rep,name=participants,proto3" json:"participants,omitempty"`
@@ -781,7 +845,7 @@ type Thread struct {
 
 func (x *Thread) Reset() {
 	*x = Thread{}
-	mi := &file_apiary_search_v1_page_proto_msgTypes[8]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -793,7 +857,7 @@ func (x *Thread) String() string {
 func (*Thread) ProtoMessage() {}
 
 func (x *Thread) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_page_proto_msgTypes[8]
+	mi := &file_apiary_search_v1_page_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -806,7 +870,7 @@ func (x *Thread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Thread.ProtoReflect.Descriptor instead.
 func (*Thread) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{8}
+	return file_apiary_search_v1_page_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Thread) GetRoot() []byte {
@@ -855,14 +919,16 @@ var File_apiary_search_v1_page_proto protoreflect.FileDescriptor
 
 const file_apiary_search_v1_page_proto_rawDesc = "" +
 	"\n" +
-	"\x1bapiary/search/v1/page.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\"\x87\x03\n" +
+	"\x1bapiary/search/v1/page.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\"\xc2\x03\n" +
 	"\x0fReadPageRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x12\x18\n" +
 	"\achannel\x18\x03 \x01(\tR\achannel\x12<\n" +
 	"\btimeline\x18\x04 \x01(\v2\x1e.apiary.search.v1.TimelineRowsH\x00R\btimeline\x126\n" +
 	"\x06window\x18\x05 \x01(\v2\x1c.apiary.search.v1.WindowRowsH\x00R\x06window\x127\n" +
-	"\areplies\x18\x06 \x01(\v2\x1b.apiary.search.v1.ReplyRowsH\x00R\areplies\x12\x12\n" +
+	"\areplies\x18\x06 \x01(\v2\x1b.apiary.search.v1.ReplyRowsH\x00R\areplies\x129\n" +
+	"\athreads\x18\n" +
+	" \x01(\v2\x1d.apiary.search.v1.ThreadRootsH\x00R\athreads\x12\x12\n" +
 	"\x04root\x18\a \x01(\fR\x04root\x12\x18\n" +
 	"\arelated\x18\b \x01(\bR\arelated\x12\x1c\n" +
 	"\tsummaries\x18\t \x01(\bR\tsummariesB\x06\n" +
@@ -883,7 +949,9 @@ const file_apiary_search_v1_page_proto_rawDesc = "" +
 	"\x10after_created_at\x18\x03 \x01(\x03R\x0eafterCreatedAt\x12\x19\n" +
 	"\bafter_id\x18\x04 \x01(\fR\aafterId\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12!\n" +
-	"\fnewest_first\x18\x06 \x01(\bR\vnewestFirst\"\xdb\x02\n" +
+	"\fnewest_first\x18\x06 \x01(\bR\vnewestFirst\"*\n" +
+	"\vThreadRoots\x12\x1b\n" +
+	"\treply_ids\x18\x01 \x03(\fR\breplyIds\"\xdb\x02\n" +
 	"\x10ReadPageResponse\x12\x12\n" +
 	"\x04rows\x18\x01 \x03(\fR\x04rows\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1b\n" +
@@ -937,37 +1005,39 @@ func file_apiary_search_v1_page_proto_rawDescGZIP() []byte {
 	return file_apiary_search_v1_page_proto_rawDescData
 }
 
-var file_apiary_search_v1_page_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_apiary_search_v1_page_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_apiary_search_v1_page_proto_goTypes = []any{
 	(*ReadPageRequest)(nil),  // 0: apiary.search.v1.ReadPageRequest
 	(*TimelineRows)(nil),     // 1: apiary.search.v1.TimelineRows
 	(*WindowRows)(nil),       // 2: apiary.search.v1.WindowRows
 	(*ReplyRows)(nil),        // 3: apiary.search.v1.ReplyRows
-	(*ReadPageResponse)(nil), // 4: apiary.search.v1.ReadPageResponse
-	(*ChannelStatus)(nil),    // 5: apiary.search.v1.ChannelStatus
-	(*Huddle)(nil),           // 6: apiary.search.v1.Huddle
-	(*Placeholder)(nil),      // 7: apiary.search.v1.Placeholder
-	(*Thread)(nil),           // 8: apiary.search.v1.Thread
-	nil,                      // 9: apiary.search.v1.Huddle.PeersEntry
-	(*v1.Principal)(nil),     // 10: apiary.common.v1.Principal
-	(*v1.Filter)(nil),        // 11: apiary.common.v1.Filter
+	(*ThreadRoots)(nil),      // 4: apiary.search.v1.ThreadRoots
+	(*ReadPageResponse)(nil), // 5: apiary.search.v1.ReadPageResponse
+	(*ChannelStatus)(nil),    // 6: apiary.search.v1.ChannelStatus
+	(*Huddle)(nil),           // 7: apiary.search.v1.Huddle
+	(*Placeholder)(nil),      // 8: apiary.search.v1.Placeholder
+	(*Thread)(nil),           // 9: apiary.search.v1.Thread
+	nil,                      // 10: apiary.search.v1.Huddle.PeersEntry
+	(*v1.Principal)(nil),     // 11: apiary.common.v1.Principal
+	(*v1.Filter)(nil),        // 12: apiary.common.v1.Filter
 }
 var file_apiary_search_v1_page_proto_depIdxs = []int32{
-	10, // 0: apiary.search.v1.ReadPageRequest.principal:type_name -> apiary.common.v1.Principal
+	11, // 0: apiary.search.v1.ReadPageRequest.principal:type_name -> apiary.common.v1.Principal
 	1,  // 1: apiary.search.v1.ReadPageRequest.timeline:type_name -> apiary.search.v1.TimelineRows
 	2,  // 2: apiary.search.v1.ReadPageRequest.window:type_name -> apiary.search.v1.WindowRows
 	3,  // 3: apiary.search.v1.ReadPageRequest.replies:type_name -> apiary.search.v1.ReplyRows
-	11, // 4: apiary.search.v1.WindowRows.filter:type_name -> apiary.common.v1.Filter
-	8,  // 5: apiary.search.v1.ReadPageResponse.threads:type_name -> apiary.search.v1.Thread
-	7,  // 6: apiary.search.v1.ReadPageResponse.placeholders:type_name -> apiary.search.v1.Placeholder
-	5,  // 7: apiary.search.v1.ReadPageResponse.channel:type_name -> apiary.search.v1.ChannelStatus
-	6,  // 8: apiary.search.v1.ChannelStatus.huddles:type_name -> apiary.search.v1.Huddle
-	9,  // 9: apiary.search.v1.Huddle.peers:type_name -> apiary.search.v1.Huddle.PeersEntry
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	4,  // 4: apiary.search.v1.ReadPageRequest.threads:type_name -> apiary.search.v1.ThreadRoots
+	12, // 5: apiary.search.v1.WindowRows.filter:type_name -> apiary.common.v1.Filter
+	9,  // 6: apiary.search.v1.ReadPageResponse.threads:type_name -> apiary.search.v1.Thread
+	8,  // 7: apiary.search.v1.ReadPageResponse.placeholders:type_name -> apiary.search.v1.Placeholder
+	6,  // 8: apiary.search.v1.ReadPageResponse.channel:type_name -> apiary.search.v1.ChannelStatus
+	7,  // 9: apiary.search.v1.ChannelStatus.huddles:type_name -> apiary.search.v1.Huddle
+	10, // 10: apiary.search.v1.Huddle.peers:type_name -> apiary.search.v1.Huddle.PeersEntry
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_page_proto_init() }
@@ -979,6 +1049,7 @@ func file_apiary_search_v1_page_proto_init() {
 		(*ReadPageRequest_Timeline)(nil),
 		(*ReadPageRequest_Window)(nil),
 		(*ReadPageRequest_Replies)(nil),
+		(*ReadPageRequest_Threads)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -986,7 +1057,7 @@ func file_apiary_search_v1_page_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_page_proto_rawDesc), len(file_apiary_search_v1_page_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

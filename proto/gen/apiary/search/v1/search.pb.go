@@ -194,7 +194,12 @@ type Paging struct {
 	// offset is the number of events to skip. Offset plus limit must not exceed 5,000.
 	Offset uint32 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	// prefix matches the last word of the search query as a prefix.
-	Prefix        bool `protobuf:"varint,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Prefix bool `protobuf:"varint,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// newest_first orders the matches of a search by time instead of by relevance.
+	NewestFirst bool `protobuf:"varint,5,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
+	// by_programs, if set, limits a search to the events of agents, bots and the relay if it is true,
+	// and to those of people if it is false.
+	ByPrograms    *bool `protobuf:"varint,6,opt,name=by_programs,json=byPrograms,proto3,oneof" json:"by_programs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -246,6 +251,20 @@ func (x *Paging) GetOffset() uint32 {
 func (x *Paging) GetPrefix() bool {
 	if x != nil {
 		return x.Prefix
+	}
+	return false
+}
+
+func (x *Paging) GetNewestFirst() bool {
+	if x != nil {
+		return x.NewestFirst
+	}
+	return false
+}
+
+func (x *Paging) GetByPrograms() bool {
+	if x != nil && x.ByPrograms != nil {
+		return *x.ByPrograms
 	}
 	return false
 }
@@ -1458,11 +1477,15 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x06paging\x18\x04 \x03(\v2\x18.apiary.search.v1.PagingR\x06paging\x120\n" +
 	"\x05after\x18\x05 \x01(\v2\x1a.apiary.common.v1.PositionR\x05after\x12\x1a\n" +
 	"\bchannels\x18\b \x03(\tR\bchannels\x12+\n" +
-	"\x11want_completeness\x18\t \x01(\bR\x10wantCompleteness\"S\n" +
+	"\x11want_completeness\x18\t \x01(\bR\x10wantCompleteness\"\xac\x01\n" +
 	"\x06Paging\x12\x19\n" +
 	"\bafter_id\x18\x01 \x01(\fR\aafterId\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x16\n" +
-	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"\xb7\x02\n" +
+	"\x06prefix\x18\x04 \x01(\bR\x06prefix\x12!\n" +
+	"\fnewest_first\x18\x05 \x01(\bR\vnewestFirst\x12$\n" +
+	"\vby_programs\x18\x06 \x01(\bH\x00R\n" +
+	"byPrograms\x88\x01\x01B\x0e\n" +
+	"\f_by_programs\"\xb7\x02\n" +
 	"\rQueryResponse\x126\n" +
 	"\bposition\x18\x01 \x01(\v2\x1a.apiary.common.v1.PositionR\bposition\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\fR\x06events\x12\x1c\n" +
@@ -1669,6 +1692,7 @@ func file_apiary_search_v1_search_proto_init() {
 	file_apiary_search_v1_graph_proto_init()
 	file_apiary_search_v1_page_proto_init()
 	file_apiary_search_v1_text_proto_init()
+	file_apiary_search_v1_search_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

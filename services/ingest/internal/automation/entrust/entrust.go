@@ -158,7 +158,6 @@ func (s *Server) adaptToRelayKey(d draft) error {
 	}
 	now := s.Now().Unix()
 	ev.CreatedAt = min(max(ev.CreatedAt, now-maxMessageAge), now+nostr.MaxMessageLead)
-	// Buzz's clients attribute the relay's message to its first p tag, as they do a workflow's.
-	ev.Tags = append(nostr.Tags{{"p", d.holder.Issuer.String()}, {"buzz:workflow", "true"}}, ev.Tags...)
+	ev.Tags = append(nostr.AttributionTags(d.holder.Issuer), ev.Tags...)
 	return nil
 }

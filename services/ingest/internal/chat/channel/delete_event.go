@@ -61,10 +61,12 @@ type tombstoneArgs struct {
 	ID        nostr.ID
 	PubKey    nostr.PubKey
 	Deletion  nostr.ID
+	Thread    []byte
 }
 
 var sqlTombstone = stmt.Exec[tombstoneArgs](`
-INSERT INTO ingest.tombstones (community_id, id, pubkey, deletion_id) VALUES (@community, @id, @pubkey, @deletion)
+INSERT INTO ingest.tombstones (community_id, id, pubkey, deletion_id, thread_id)
+VALUES (@community, @id, @pubkey, @deletion, @thread)
 ON CONFLICT DO NOTHING`)
 
 // DeleteEvent is the payload of kind 9005, which deletes one event from a channel.
@@ -202,7 +204,7 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 	if isOwn {
 		tx.Erase(ev)
 		return policy.Verdict{}, tx.Run(ctx, "insert tombstone", sqlTombstone(tombstoneArgs{
-			Community: tx.Community, ID: ev.ID, PubKey: ev.PubKey, Deletion: tx.Event.ID,
+			Community: tx.Community, ID: ev.ID, PubKey: ev.PubKey, Deletion: tx.Event.ID, Thread: policy.ThreadOf(ev),
 		}))
 	}
 	d.cause = "moderation"

@@ -12,6 +12,9 @@
 // announcement that repeats the status is neither recorded nor delivered. Gateways answer most
 // of those themselves. They learn statuses from the responses to their reports, and changes from NATS.
 //
+// An owner can announce the status of agents that have no connection (kind 20003). No gateway refreshes
+// those records, so they expire unless the owner repeats the announcement.
+//
 // # Consistency
 //
 // Every replica watches the bucket and mirrors it in an in-memory registry. Before serving a

@@ -47,9 +47,11 @@ type Bus interface {
 	Notify(ctx context.Context, subject string, payload []byte) error
 }
 
-// StateReader reads the ACL versions for the headers of offline events.
+// StateReader is the subset of *events.Store that this package uses.
 type StateReader interface {
+	// ReadState reads the ACL versions for the headers of offline events.
 	ReadState(ctx context.Context, validated []*policy.ValidatedEvent) (*policy.State, error)
+	OwnedAgents(ctx context.Context, community tenant.ID, owner nostr.PubKey, keys []nostr.PubKey) ([]nostr.PubKey, error)
 }
 
 // Config configures a Service.
@@ -222,20 +224,34 @@ func (s *Service) Announce(ctx context.Context, announcements []*policy.Validate
 		if status == "" || c.Gateway == "" {
 			continue
 		}
-		k := userKey{community: c.Community, pubkey: c.Event.PubKey}
-		s.mu.Lock()
-		_, last := s.registry.status(k)
-		s.mu.Unlock()
-		writes = append(writes, write{key: k, gateway: c.Gateway, record: &busv1.PresenceRecord{
-			// Supersede the previous announcement even if replica clocks differ.
-			Status: status, AnnouncedAt: max(s.Now().UnixMilli(), last+1),
-		}})
+		for _, key := range s.subjects(ctx, c) {
+			k := userKey{community: c.Community, pubkey: key}
+			s.mu.Lock()
+			_, last := s.registry.status(k)
+			s.mu.Unlock()
+			writes = append(writes, write{key: k, gateway: c.Gateway, record: &busv1.PresenceRecord{
+				// Supersede the previous announcement even if replica clocks differ.
+				Status: status, AnnouncedAt: max(s.Now().UnixMilli(), last+1),
+			}})
+		}
 	}
 	err := s.write(ctx, writes)
 	if err != nil {
 		s.Log.LogAttrs(ctx, slog.LevelWarn, "failed to record presence", slog.Any("error", err))
 	}
 	s.tellGateways(ctx, writes, err == nil)
+}
+
+// subjects returns the keys whose status an announcement sets.
+func (s *Service) subjects(ctx context.Context, c *policy.ValidatedEvent) []nostr.PubKey {
+	if len(c.PresentAgents) == 0 {
+		return []nostr.PubKey{c.Event.PubKey}
+	}
+	owned, err := s.Store.OwnedAgents(ctx, c.Community, c.Event.PubKey, c.PresentAgents)
+	if err != nil {
+		s.Log.LogAttrs(ctx, slog.LevelWarn, "failed to record presence", slog.Any("error", err))
+	}
+	return owned
 }
 
 // tellGateways keeps gateways from taking a user's previous status for a repeat. If writes may have

@@ -28,7 +28,7 @@ import (
 )
 
 // fakeStore reports that every community exists, except noCommunity.
-type fakeStore struct{}
+type fakeStore struct{ StateReader }
 
 // noCommunity is a community that does not exist.
 const noCommunity = 404

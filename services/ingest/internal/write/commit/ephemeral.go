@@ -88,6 +88,7 @@ func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
 	}
 	repeats := e.repeats(ctx, validated, verdicts)
 	authorized := make(map[tenant.ID][]Item)
+	var unpublished []Item
 	for i, it := range batch {
 		v := verdicts[i]
 		if v.Accepted() {
@@ -95,6 +96,10 @@ func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
 		}
 		if !v.Accepted() || it.ValidatedEvent().IsDropped() || repeats[it.ValidatedEvent()] {
 			it.Complete(v)
+			continue
+		}
+		if len(validated[i].PresentAgents) > 0 { // Buzz's apps query presence, and expect no such events
+			unpublished = append(unpublished, it)
 			continue
 		}
 		authorized[validated[i].Community] = append(authorized[validated[i].Community], it)
@@ -108,6 +113,7 @@ func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
 		}
 		e.accept(ctx, items)
 	}
+	e.accept(ctx, unpublished)
 }
 
 // repeats returns the accepted presence events that no subscriber needs.
@@ -141,12 +147,12 @@ func (e *Ephemeral) publish(ctx context.Context, community tenant.ID, items []It
 	return e.Bus.Notify(ctx, subject.Ephemeral(community), payload)
 }
 
-// accept completes items whose events were published.
+// accept completes authorized items, once their events are published.
 func (e *Ephemeral) accept(ctx context.Context, items []Item) {
 	var announcements []*policy.ValidatedEvent
 	var announcing []Item
 	for _, it := range items {
-		if ve := it.ValidatedEvent(); ve.IsPresenceUpdate() {
+		if ve := it.ValidatedEvent(); ve.IsPresenceUpdate() || len(ve.PresentAgents) > 0 {
 			announcements = append(announcements, ve)
 			announcing = append(announcing, it)
 		} else {

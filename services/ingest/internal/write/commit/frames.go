@@ -25,11 +25,19 @@ func NewFrameLimiter(perSecond int, now func() time.Time) *FrameLimiter {
 	}
 }
 
+// agentPresenceCost is the number of frames for which an owner's kind 20003 counts. One such event can
+// cause a write for each of hundreds of agents.
+const agentPresenceCost = 20
+
 func (f *FrameLimiter) allow(ve *policy.ValidatedEvent) policy.Verdict {
-	if ve.AgentLink == nil || ve.Event.PubKey != ve.AgentLink.Agent {
+	cost := 1
+	switch {
+	case len(ve.PresentAgents) > 0:
+		cost = min(agentPresenceCost, max(f.perSecond, 1))
+	case ve.AgentLink == nil || ve.Event.PubKey != ve.AgentLink.Agent:
 		return policy.Verdict{}
 	}
-	if _, ok := f.agents.Allow(policy.MemberKey{Community: ve.Community, PubKey: ve.AgentLink.Agent}, 1, f.now()); !ok {
+	if _, ok := f.agents.Allow(policy.MemberKey{Community: ve.Community, PubKey: ve.Event.PubKey}, cost, f.now()); !ok {
 		return policy.TooManyFrames(f.perSecond)
 	}
 	return policy.Verdict{}

@@ -131,13 +131,14 @@ type insertTombstonesArgs struct {
 	Communities []tenant.ID
 	IDs         [][]byte
 	PubKeys     [][]byte
+	Threads     [][]byte
 	Deletion    nostr.ID
 }
 
 var sqlInsertTombstones = stmt.Exec[insertTombstonesArgs](`
-INSERT INTO ingest.tombstones (community_id, id, pubkey, deletion_id)
-SELECT community_id, id, pubkey, @deletion FROM unnest(@communities::bigint[], @ids::bytea[],
-    @pubkeys::bytea[]) AS q (community_id, id, pubkey)
+INSERT INTO ingest.tombstones (community_id, id, pubkey, deletion_id, thread_id)
+SELECT community_id, id, pubkey, @deletion, thread_id FROM unnest(@communities::bigint[], @ids::bytea[],
+    @pubkeys::bytea[], @threads::bytea[]) AS q (community_id, id, pubkey, thread_id)
 ON CONFLICT DO NOTHING`)
 
 type insertAddressTombstonesArgs struct {
@@ -272,15 +273,20 @@ func queueDeletionChannel(b *pgx.Batch, e *entry) {
 func queueTombstones(b *pgx.Batch, e *entry) {
 	if len(e.Deletion.IDs) > 0 {
 		communities, ids, pubkeys := deletionColumns(e)
+		threads := make([][]byte, len(ids))
 		for _, st := range e.erase {
+			if i := slices.Index(e.Deletion.IDs, st.id); i >= 0 {
+				threads[i] = st.thread
+			}
 			if st.pubkey != e.Event.PubKey { // an agent must not resubmit what its owner deleted
+				threads = append(threads, st.thread)
 				communities = append(communities, e.Community)
 				ids = append(ids, bytesOf(st.id))
 				pubkeys = append(pubkeys, bytesOf(st.pubkey))
 			}
 		}
 		sqlInsertTombstones(insertTombstonesArgs{
-			Communities: communities, IDs: ids, PubKeys: pubkeys, Deletion: e.Event.ID,
+			Communities: communities, IDs: ids, PubKeys: pubkeys, Threads: threads, Deletion: e.Event.ID,
 		}).Queue(b)
 	}
 	if len(e.Deletion.Addresses) > 0 {

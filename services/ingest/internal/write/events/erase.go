@@ -77,6 +77,7 @@ type storedEvent struct {
 	address   *address     // nil unless the event is replaceable or addressable
 	reaction  *reactionRow // nil unless the event is a reaction with a target
 	target    *nostr.ID    // what an event of policy.DependentKinds refers to
+	thread    []byte       // policy.ThreadOf
 	message   bool         // the event can be part of a thread
 	dueAt     int64        // a reminder's due time, or 0
 
@@ -87,7 +88,7 @@ type storedEvent struct {
 func newStoredEvent(community tenant.ID, ev *nostr.Event) storedEvent {
 	st := storedEvent{
 		community: community, createdAt: ev.CreatedAt, id: ev.ID, message: policy.CanReply(ev.Kind),
-		pubkey: ev.PubKey, mentionsFiles: len(policy.MentionedFiles(ev)) > 0,
+		pubkey: ev.PubKey, thread: policy.ThreadOf(ev), mentionsFiles: len(policy.MentionedFiles(ev)) > 0,
 	}
 	if h, ok := ev.Channel(); ok && kind.Of(ev.Kind).Scope != kind.Global {
 		st.channel = strings.Clone(h)

@@ -3,6 +3,7 @@ package policy
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -82,6 +83,29 @@ func (ve *ValidatedEvent) parseMetric() Verdict {
 	}
 	owner, _ := oneKey(ve.Event, "p") // validated by checkShape
 	ve.AgentLink = &AgentLink{Agent: agent, Owner: owner}
+	return Verdict{}
+}
+
+// maxPresentAgents is the maximum number of agents in one event of kind 20003.
+const maxPresentAgents = 256
+
+// parseAgentPresence parses the status that an owner announces for agents that have no connection of their own.
+func (ve *ValidatedEvent) parseAgentPresence() Verdict {
+	if !slices.Contains([]string{"online", "away", "offline"}, ve.Event.Content) {
+		return Invalid("an agent's presence must be online, away or offline")
+	}
+	if n := ve.Event.Tags.Count("p"); n == 0 || n > maxPresentAgents {
+		return Invalid(fmt.Sprintf("agent presence must have 1 to %d p tags", maxPresentAgents))
+	}
+	for tag := range ve.Event.Tags.All("p") {
+		agent, err := nostr.ParsePubKey(tag.Value())
+		if err != nil {
+			return Invalid("a p tag must have a public key")
+		}
+		if !slices.Contains(ve.PresentAgents, agent) {
+			ve.PresentAgents = append(ve.PresentAgents, agent)
+		}
+	}
 	return Verdict{}
 }
 

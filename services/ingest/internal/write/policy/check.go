@@ -117,7 +117,7 @@ func (ve *ValidatedEvent) checkAuthor() Verdict {
 		return Verdict{}
 	case isProtected(ve.Event.Tags):
 		return Protected
-	case kind.IsCommand(ve.Event), ve.Event.Kind == nostr.KindPresence:
+	case kind.IsCommand(ve.Event), ve.Event.Kind == nostr.KindPresence, ve.Event.Kind == nostr.KindAgentPresence:
 		return ve.wrongSender()
 	}
 	ve.Forwarded = ve.isAnonymous() || !ve.Event.Kind.IsGiftWrap()
@@ -206,6 +206,8 @@ func (ve *ValidatedEvent) checkKindRules(now time.Time) Verdict {
 		return checkAgentProfile(ve.Event.Content)
 	case nostr.KindAgentFrame:
 		return ve.parseFrame(now)
+	case nostr.KindAgentPresence:
+		return ve.parseAgentPresence()
 	case nostr.KindTurnMetric:
 		return ve.parseMetric()
 	case nostr.KindProject:

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
@@ -87,6 +88,20 @@ func ReplyOf(ev *nostr.Event) *Reply {
 	ve := ValidatedEvent{Event: ev}
 	ve.parseReply()
 	return ve.Reply
+}
+
+// ThreadOf returns the ID of the root that a reply's tags name, or else that of its parent. It is nil for any
+// other event.
+func ThreadOf(ev *nostr.Event) []byte {
+	if !CanReply(ev.Kind) {
+		return nil
+	}
+	r := ReplyOf(ev)
+	if r == nil {
+		return nil
+	}
+	id := cmp.Or(r.Root, r.Parent)
+	return id[:]
 }
 
 // threadPosition computes a reply's root and depth.

@@ -96,6 +96,8 @@ type ValidatedEvent struct {
 	Subjects []Subject
 	// AgentLink is set for observer frames and turn metrics.
 	AgentLink *AgentLink
+	// PresentAgents holds the keys that kind 20003 names. Only those that its author owns get the status.
+	PresentAgents []nostr.PubKey
 	// Attachments holds the imeta tags of a channel message or edit.
 	Attachments []Attachment
 	// Files holds the files that the event mentions, whether or not they exist.
