@@ -20,11 +20,15 @@ var (
 	CreateInviteEvent = define[Empty, RawEvent](Route{
 		Pattern: "POST /internal/invite-event", Service: Ingest, Caller: Internal,
 	})
-	// ListInvites lists the invites that can still be claimed, latest expiry first.
+	// ListInvites lists the invites that can still be claimed, newest first.
 	ListInvites = define[Empty, InviteList](Route{Pattern: "GET /api/invites", Service: Ingest, Caller: Moderator})
 	// RevokeInvite makes an invite unusable. People who already claimed it remain members.
 	RevokeInvite = define[InviteRef, Empty](Route{
 		Pattern: "DELETE /api/invites/{id}", Service: Ingest, Caller: Moderator,
+	})
+	// RevokeInviteLink is like RevokeInvite, in the form that Buzz's apps use. It also takes the invite's code.
+	RevokeInviteLink = define[InviteSelector, RevokedInvite](Route{
+		Pattern: "POST /api/invites/revoke", Service: Ingest, Caller: Moderator, MaxBody: 4 << 10,
 	})
 	// ClaimInvite makes the signing key a member.
 	ClaimInvite = define[Claim, Claimed](Route{
@@ -82,6 +86,9 @@ type InviteRequest struct {
 	// each, now and when the invite is used. A key that has been in the community before joins none. A member
 	// with a company account also joins them, and keeps their role.
 	Channels []string `json:"channels,omitempty"`
+	// NeverExpires is always refused, even with ConfirmNeverExpires.
+	NeverExpires        bool `json:"never_expires,omitempty"`
+	ConfirmNeverExpires bool `json:"confirm_never_expires,omitempty"`
 }
 
 // Validate returns an error that describes the first invalid field.
@@ -89,6 +96,8 @@ func (r *InviteRequest) Validate() error {
 	const maxSeconds = int64(MaxInviteTTL / time.Second)
 	invalid := func(id string) bool { return !nostr.ValidChannelID(id) }
 	switch {
+	case r.NeverExpires: // Buzz's apps show no other text
+		return errors.New("invites that never expire are not allowed on relays that require membership")
 	case r.TTLSeconds != nil && (*r.TTLSeconds < 1 || *r.TTLSeconds > maxSeconds):
 		return fmt.Errorf("invite TTL must be between 1 and %d seconds", maxSeconds)
 	case r.MaxUses != nil && *r.MaxUses == 0:
@@ -107,6 +116,8 @@ func (r *InviteRequest) Validate() error {
 
 // NewInvite is an invite with its code, which the relay does not store.
 type NewInvite struct {
+	// ID is as in Invite.
+	ID   string `json:"invite_id"`
 	Code string `json:"code"`
 	// ExpiresAt is in Unix seconds.
 	ExpiresAt int64 `json:"expires_at"`
@@ -118,17 +129,22 @@ type NewInvite struct {
 
 // Invite is an invite that can still be claimed.
 type Invite struct {
-	// ID consists of 16 hex digits, and also identifies the invite in the audit log.
+	// ID has the form of a UUID, and also identifies the invite in the audit log.
 	ID string `json:"id"`
 	// Role is member or guest.
 	Role      string       `json:"role"`
 	CreatedBy nostr.PubKey `json:"created_by"`
-	// ExpiresAt is in Unix seconds.
+	// CreatedAt and ExpiresAt are in Unix seconds.
+	CreatedAt int64 `json:"created_at"`
 	ExpiresAt int64 `json:"expires_at"`
-	// Uses is the number of claims so far.
-	Uses uint32 `json:"uses"`
-	// MaxUses is omitted for an unlimited invite.
-	MaxUses uint32 `json:"max_uses,omitempty"`
+	// Uses is the number of claims so far. UseCount repeats it for Buzz's apps.
+	Uses     uint32 `json:"uses"`
+	UseCount uint32 `json:"use_count"`
+	// MaxUses is null for an unlimited invite.
+	MaxUses *uint32 `json:"max_uses"`
+	// Status is always active, and RevokedAt always null.
+	Status    string `json:"status"`
+	RevokedAt *int64 `json:"revoked_at"`
 	// Channels holds the IDs of those of the invite's channels that the caller can see.
 	Channels []string `json:"channels,omitempty"`
 }
@@ -136,6 +152,29 @@ type Invite struct {
 // InviteList lists invites.
 type InviteList struct {
 	Invites []Invite `json:"invites"`
+	// NextBefore is always null, because the list has one page.
+	NextBefore *string `json:"next_before"`
+}
+
+// InviteSelector selects an invite by either its ID or its code.
+type InviteSelector struct {
+	ID   string `json:"id,omitempty"`
+	Code string `json:"code,omitempty"`
+}
+
+// Validate checks that exactly one field is set.
+func (s *InviteSelector) Validate() error {
+	if (s.ID == "") == (s.Code == "") {
+		return errors.New("give either the invite's id or its code")
+	}
+	return nil
+}
+
+// RevokedInvite is the result of a revocation.
+type RevokedInvite struct {
+	ID string `json:"id"`
+	// RevokedAt is in Unix seconds.
+	RevokedAt int64 `json:"revoked_at"`
 }
 
 // InviteRef selects an invite.

@@ -3,6 +3,7 @@ package edge
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 )
 
 const invitePage = `You are invited to the Nostr relay at %[1]s
@@ -12,6 +13,8 @@ Invite code: %[2]s
 Open the relay in a Nostr client that supports NIP-43 and enter the code, or run:
 
     apiary client join --relay %[1]s %[2]s
+
+Buzz's apps open this link: buzz://join?%[3]s
 
 You may first need to accept the relay's /terms and /privacy policy and confirm your age.
 If so, the command explains how.
@@ -25,5 +28,7 @@ POST /api/invites/accept-policy, then send the code and receipt to POST /api/inv
 func ServeInvite(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Referrer-Policy", "no-referrer")
 	w.Header().Set("Cache-Control", "no-store")
-	writeText(w, fmt.Sprintf(invitePage, relayURL(r), r.PathValue("code")))
+	code := r.PathValue("code")
+	handover := url.Values{"relay": {relayURL(r)}, "code": {code}}
+	writeText(w, fmt.Sprintf(invitePage, relayURL(r), code, handover.Encode()))
 }

@@ -55,7 +55,7 @@ func TestInvite_ListAndRevoke(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, invites, 1, "expired, used-up and owner invites are not listed")
 	invite := invites[0]
-	require.Equal(t, []any{"guest", uint32(1), uint32(5)}, []any{invite.Role, invite.Uses, invite.MaxUses})
+	require.Equal(t, []any{"guest", uint32(1), uint32(5)}, []any{invite.Role, invite.Uses, *invite.MaxUses})
 	_, err = list("bob")
 	require.Equal(t, fault.Restricted, fault.ReasonOf(err))
 
@@ -67,4 +67,31 @@ func TestInvite_ListAndRevoke(t *testing.T) {
 	require.NoError(t, revoke(f.Community, "owner", invite.ID))
 	require.ErrorIs(t, claim("carol", code), membership.ErrInviteInvalid)
 	require.Contains(t, f.MemberList(f.Community), nostrtest.PubKey("bob").String())
+}
+
+func TestInvite_IsRevokedByItsIDOrItsCode(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	owner := storetest.Client(t, f.Caller("owner"), f.Members.Handle)
+	for _, selector := range []func(api.NewInvite) api.InviteSelector{
+		func(i api.NewInvite) api.InviteSelector { return api.InviteSelector{ID: i.ID} },
+		func(i api.NewInvite) api.InviteSelector { return api.InviteSelector{Code: i.Code} },
+	} {
+		invite, err := api.CreateInvite.Call(t.Context(), owner, api.InviteRequest{})
+		require.NoError(t, err)
+		list, err := api.ListInvites.Call(t.Context(), owner, api.Empty{})
+		require.NoError(t, err)
+		require.Len(t, list.Invites, 1)
+		require.Equal(t, invite.ID, list.Invites[0].ID)
+
+		revoked, err := api.RevokeInviteLink.Call(t.Context(), owner, selector(invite))
+		require.NoError(t, err)
+		require.Equal(t, invite.ID, revoked.ID)
+		records := f.AuditRecords()
+		require.Equal(t, invite.ID, records[len(records)-1].GetObjectId())
+		_, err = f.Members.ClaimInvite(t.Context(),
+			membership.Claim{Community: f.Community, PubKey: nostrtest.PubKey("bob"), Code: invite.Code})
+		require.ErrorIs(t, err, membership.ErrInviteInvalid)
+		_, err = api.RevokeInviteLink.Call(t.Context(), owner, selector(invite))
+		require.Equal(t, fault.NotFound, fault.ReasonOf(err))
+	}
 }

@@ -34,8 +34,8 @@ func (c *invitesListCmd) Run(ctx context.Context, env command.Env) error {
 		header := []any{"ID", "ROLE", "USES", "EXPIRES", "CREATED BY", "CHANNELS"}
 		return command.List(env, list.Invites, header, func(i api.Invite) []any {
 			uses := strconv.FormatUint(uint64(i.Uses), 10)
-			if i.MaxUses > 0 {
-				uses += fmt.Sprintf(" of %d", i.MaxUses)
+			if i.MaxUses != nil {
+				uses += fmt.Sprintf(" of %d", *i.MaxUses)
 			}
 			return []any{i.ID, i.Role, uses, tokenTime(i.ExpiresAt), i.CreatedBy, strings.Join(i.Channels, ",")}
 		})

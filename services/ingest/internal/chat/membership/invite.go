@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"strconv"
@@ -140,7 +139,7 @@ func newInviteCode() string {
 // InviteObject identifies an invite in the audit log by a prefix of its hash. Codes are random, so
 // this links claims to their invite without revealing the code.
 func InviteObject(hash []byte) audit.Object {
-	return audit.Object{Type: "invite", ID: hex.EncodeToString(hash[:inviteIDBytes])}
+	return audit.Object{Type: "invite", ID: inviteID(hash)}
 }
 
 func inviteObject(code string) audit.Object { return InviteObject(policy.HashInviteCode(code)) }

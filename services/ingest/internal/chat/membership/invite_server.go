@@ -28,6 +28,7 @@ func (s *Store) Handle(m *httpapi.Mux) {
 	m.Handle(api.CreateInviteEvent, s.createInviteEvent)
 	m.Handle(api.ListInvites, s.ListInvites)
 	m.Handle(api.RevokeInvite, s.RevokeInvite)
+	m.Handle(api.RevokeInviteLink, s.revokeInviteLink)
 	m.Handle(api.ClaimInvite, s.claimInvite)
 	m.Handle(api.CheckInvite, s.checkInvite)
 	m.Handle(api.GetJoinPolicy, s.getJoinPolicy)
@@ -63,7 +64,7 @@ func (s *Store) createInvite(ctx context.Context, c httpapi.Caller, in api.Invit
 	}
 	return api.NewInvite{
 		Code: invite.Code, ExpiresAt: invite.ExpiresAt.Unix(), MaxUses: in.MaxUses, UsesRemaining: in.MaxUses,
-		URL: c.BaseURL() + "/invite/" + url.PathEscape(invite.Code),
+		ID: inviteID(policy.HashInviteCode(invite.Code)), URL: c.BaseURL() + "/invite/" + url.PathEscape(invite.Code),
 	}, err
 }
 
