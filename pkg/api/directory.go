@@ -120,9 +120,12 @@ type Channel struct {
 	// Closed means that joining needs an invite, and Restricted that only members can post.
 	Closed     bool `json:"closed,omitempty"`
 	Restricted bool `json:"restricted,omitempty"`
+	// JoinRole is guest for an announcement channel, in which those who join only read and react. It is absent if they
+	// become members.
+	JoinRole string `json:"join_role,omitempty"`
 	// TTL is the idle time in seconds after which the channel is archived.
 	TTL int `json:"ttl,omitempty"`
-	// Role is the caller's role in the channel. It is absent for a non-member.
+	// Role is the caller's role in the channel. It is absent for a non-member. A guest only reads.
 	Role string `json:"role,omitempty"`
 	// StandsIn is true if the caller has an owner's powers, because the channel has no owner.
 	StandsIn bool `json:"stands_in,omitempty"`

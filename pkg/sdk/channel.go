@@ -20,6 +20,9 @@ type ChannelOptions struct {
 	Type string
 	// Private hides the channel from non-members.
 	Private bool
+	// JoinRole is the role of those who join: "member" (the default), or "guest" for an announcement channel, in which
+	// they only read and react.
+	JoinRole string
 	// UniqueName makes the relay reject the name if another channel that the user can see has the same
 	// name.
 	UniqueName bool
@@ -27,7 +30,8 @@ type ChannelOptions struct {
 
 // CreateChannel builds a command that creates a channel (NIP-29). Its Receipt has the channel ID.
 func CreateChannel(o ChannelOptions) *nostr.Event {
-	event := newCommand(nostr.KindCreateChannel, "name", o.Name, "h", o.ID, "about", o.About, "channel_type", o.Type)
+	event := newCommand(nostr.KindCreateChannel, "name", o.Name, "h", o.ID, "about", o.About, "channel_type", o.Type,
+		"join_role", o.JoinRole)
 	if o.Private {
 		// NIP-29 relays read the first tag, and Buzz only the second.
 		event.Tags = append(event.Tags, nostr.Tag{"private"}, nostr.Tag{"visibility", "private"})
@@ -42,11 +46,13 @@ func CreateChannel(o ChannelOptions) *nostr.Event {
 type ChannelUpdate struct {
 	Name, About, Topic, Purpose *string
 	Archived                    *bool
+	// JoinRole is as in [ChannelOptions]. It changes no member's role; see [Client.MakeReaders].
+	JoinRole *string
 	// UniqueName is as in [ChannelOptions].
 	UniqueName bool
 }
 
-// UpdateChannel builds a command that changes a channel. Any member can set the topic and purpose.
+// UpdateChannel builds a command that changes a channel. Any member who posts can set the topic and purpose.
 func UpdateChannel(channel string, u ChannelUpdate) *nostr.Event {
 	event := newCommand(nostr.KindEditMetadata, "h", channel)
 	set := func(name string, value *string) {
@@ -58,6 +64,7 @@ func UpdateChannel(channel string, u ChannelUpdate) *nostr.Event {
 	set("about", u.About)
 	set("topic", u.Topic)
 	set("purpose", u.Purpose)
+	set("join_role", u.JoinRole)
 	if u.Archived != nil {
 		set("archived", new(strconv.FormatBool(*u.Archived)))
 	}
@@ -83,7 +90,7 @@ func LeaveChannel(channel string) *nostr.Event {
 }
 
 // AddMember builds a command that adds a channel member or changes their role: "owner", "admin",
-// "member", "guest" or "bot".
+// "member", "bot" or "guest", who only reads. Without a role, a new member gets the channel's JoinRole.
 func AddMember(channel string, user nostr.PubKey, role string) *nostr.Event {
 	return newCommand(nostr.KindPutUser, "h", channel, "p", user.String(), "role", role)
 }
@@ -118,6 +125,8 @@ type Channel struct {
 	Purpose  string `json:"purpose,omitempty"`
 	Private  bool   `json:"private"`
 	Archived bool   `json:"archived"`
+	// JoinRole is "guest" for an announcement channel, and otherwise empty.
+	JoinRole string `json:"join_role,omitempty"`
 	// Participants is set only for conversations.
 	Participants []nostr.PubKey `json:"participants,omitempty"`
 }
@@ -133,6 +142,9 @@ func parseChannel(e Event) Channel {
 	ch := Channel{
 		ID: e.DTag(), Name: tag("name"), Type: tag("t"), About: tag("about"), Topic: tag("topic"),
 		Purpose: tag("purpose"), Private: e.Tags.Count("private") > 0, Archived: tag("archived") == "true",
+	}
+	if role := tag("join_role"); role != "member" {
+		ch.JoinRole = role
 	}
 	for tag := range e.Tags.All("p") {
 		if key, err := nostr.ParsePubKey(tag.Value()); err == nil {

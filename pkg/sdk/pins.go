@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
 // Pin is an entry of a channel's pin list (NIP-29). Exactly one field is set.
@@ -24,7 +25,7 @@ func (p Pin) tag() nostr.Tag {
 // String returns the ID in hex, or the address.
 func (p Pin) String() string { return p.tag().Value() }
 
-// SetPins builds a command that replaces a channel's pin list with up to 100 pins, in display order.
+// SetPins builds a command that replaces a channel's pin list with up to 250 pins, in display order.
 // It requires a channel owner or admin, or a participant of a conversation.
 func SetPins(channel string, pins ...Pin) *nostr.Event {
 	event := newCommand(nostr.KindUpdatePinList, "h", channel)
@@ -32,7 +33,7 @@ func SetPins(channel string, pins ...Pin) *nostr.Event {
 	return event
 }
 
-// Pins returns a channel's pin list in display order, or ErrNotFound. It can refer to deleted events.
+// Pins returns a channel's pin list in display order, or ErrNotFound. It can refer to missing events.
 func (c *Client) Pins(ctx context.Context, channel string) ([]Pin, error) {
 	list, found, err := c.latest(ctx, Tagged('d', []string{channel}, nostr.KindChannelPins))
 	if !found {
@@ -53,9 +54,18 @@ func (c *Client) Pins(ctx context.Context, channel string) ([]Pin, error) {
 	return pins, nil
 }
 
-// Pin puts pin first in a channel's pin list. NIP-29 has only a command that replaces the list, so
-// Pin and Unpin can undo a concurrent change.
+// Pin puts pin first in a channel's pin list. Any member who posts can pin a message. Other events and
+// addresses go through [SetPins], which can undo a concurrent change.
 func (c *Client) Pin(ctx context.Context, channel string, pin Pin) (Receipt, error) {
+	if pin.Address == "" {
+		event, err := c.Event(ctx, pin.ID)
+		if err != nil {
+			return Receipt{}, err
+		}
+		if kind.IsMessage(event.Kind) {
+			return c.Publish(ctx, newCommand(nostr.KindPinMessage, "h", channel, "e", pin.ID.String()))
+		}
+	}
 	pins, err := c.Pins(ctx, channel)
 	if err != nil {
 		return Receipt{}, err
@@ -71,6 +81,9 @@ func (c *Client) Unpin(ctx context.Context, channel string, pin Pin) (Receipt, e
 	}
 	if !slices.Contains(pins, pin) {
 		return Receipt{}, c.notFound("pin", pin)
+	}
+	if pin.Address == "" {
+		return c.Publish(ctx, newCommand(nostr.KindUnpinMessage, "h", channel, "e", pin.ID.String()))
 	}
 	return c.Publish(ctx, SetPins(channel, without(pins, pin)...))
 }

@@ -132,10 +132,13 @@ func (s *Service) jobs() []lifecycle.Job {
 			Name: "repository-state", Interval: 2 * time.Second,
 			Step: lifecycle.WhileFull(channelPage, s.repos.PublishOutdated),
 		},
+		{
+			Name: "channel-state", Interval: 2 * time.Second,
+			Step: lifecycle.Paced(lifecycle.WhileFull(channelPage, s.channels.SignSnapshots)),
+		},
 		{Name: "channels", Interval: 10 * time.Second, Step: lifecycle.Sequence(
 			lifecycle.WhileFull(channelPage, s.huddles.Sweep),
 			lifecycle.WhileFull(channelPage, s.prune("deadlines of idle channels", 0, s.channels.ArchiveIdle)),
-			lifecycle.Paced(lifecycle.WhileFull(channelPage, s.channels.SignSnapshots)),
 			lifecycle.Paced(lifecycle.UntilEmpty(events.ErasePage,
 				s.sweep("rows of deleted channels", deletedChannelGrace, s.channels.SweepDeleted))),
 		)},

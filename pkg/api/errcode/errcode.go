@@ -165,6 +165,8 @@ const (
 	StaleVersion Code = "stale_version"
 	// ChannelMembershipRequired means that the user is not in the channel, or that it does not exist.
 	ChannelMembershipRequired Code = "channel_membership_required"
+	// ChannelReadOnly means that the user can read the channel, but not write in it.
+	ChannelReadOnly Code = "channel_read_only"
 	// ChannelOwnerRequired means that only the channel's owners may do this.
 	ChannelOwnerRequired Code = "channel_owner_required"
 	// ChannelInviteRequired means that joining needs an invite code, or that the channel does not exist.

@@ -21,7 +21,7 @@ func MayPrompt(community, agent, key string) string {
 // MayPush is true if the key may push to the repositories of the channel with the given surrogate key, wherever they
 // are hosted. A repository's own rules can ask for more. A turn needs it for both its asker and its agent.
 func MayPush(community, channel, key string) string {
-	return `(` + StoredChannelRole(community, channel, key) + ` NOT IN ('', 'guest') AND ` + Admitted(community, key) + `
+	return `(` + PostingMember(community, channel, key) + ` AND ` + Admitted(community, key) + `
         AND ` + TimedOutUntil(community, key) + ` IS NULL)`
 }
 

@@ -1,4 +1,4 @@
-// Package access defines who can read what. Every service takes its rules from here.
+// Package access defines who can read and write what. Every service takes its rules from here.
 //
 // The rules are:
 //
@@ -15,6 +15,8 @@
 //   - An admitted owner or admin of a community moderates it.
 //   - An admitted key reads the channels that it is a member of. Unless it is a guest, it also
 //     reads every open channel.
+//   - A key with the channel role guest only reads that channel. In an announcement channel, it also
+//     reacts. A non-member writes only what it could after joining. See [Seat].
 //   - Outside channels, a guest reads only its own events, private events that are meant for it,
 //     and the profiles of keys that share a channel with it.
 //   - Restricted kinds are readable only by their audience (see pkg/nostr/kind).
@@ -38,7 +40,7 @@
 //
 // The rules have three forms, which the tests run against the same scenarios:
 //
-//   - Go, for callers that have already loaded the facts: the methods of [User], and [GuestReads].
+//   - Go, for callers that have already loaded the facts: the methods of [User] and [Seat], and [GuestReads].
 //   - SQL about one key: functions such as [Admitted] and [SeesChannel].
 //   - SQL about the keys of a connection: [ReaderCTE] and the fragments that use it, such as
 //     [VisibleEvent].

@@ -71,7 +71,7 @@ type identity struct {
 	replacedBy string
 }
 
-type channel struct{ private, archived, conversation bool }
+type channel struct{ private, archived, conversation, restricted, announcement bool }
 
 // channelIDs are the same in every community, so that a statement fails if it omits the community.
 var channelIDs = map[string]int64{"lobby": 1, "project": 2, "old": 3, "team": 4, "board": 5, "deleted": 6}
@@ -243,6 +243,8 @@ func completeCommunities() []*community {
 func differingCommunities() []*community {
 	rearranged := newCommunity("rearranged", "closed")
 	rearranged.roles["lone guest"] = access.RoleMember
+	rearranged.channels["lobby"] = channel{announcement: true}
+	rearranged.channels["project"] = channel{restricted: true}
 	rearranged.timeouts = nil
 	rearranged.leases = nil
 	rearranged.bots = nil
@@ -250,7 +252,7 @@ func differingCommunities() []*community {
 	rearranged.vanished = map[string]int64{"owner": past}
 	rearranged.channelRoles = map[pair]string{
 		{"lobby", "guest"}: "member", {"team", "guest"}: "member", {"project", "lone guest"}: "admin",
-		{"team", "bot"}: "member",
+		{"team", "bot"}: "member", {"lobby", "bot"}: "guest",
 	}
 	list := []*community{rearranged, abandonedCommunity(), leaversCommunity()}
 	for i := range 6 {
@@ -343,6 +345,12 @@ func (c *community) sees(user, h string) bool {
 	return c.hasChannel(h) && c.user(user).Sees(c.channel(h, user))
 }
 
+func (c *community) posts(user, h string) any {
+	ch := c.channels[h]
+	seat := access.Seat{Role: c.channelRoles[pair{h, user}], Restricted: ch.restricted, Announcement: ch.announcement}
+	return c.sees(user, h) && seat.Posts()
+}
+
 func (c *community) sharesChannel(user, other string) bool {
 	for h := range c.channels {
 		if c.channel(h, user).Member && c.channel(h, other).Member {
@@ -363,11 +371,11 @@ func (c *community) workflowRole(user, h string, writing bool) any {
 	if !c.user(user).Reads(c.settings(), c.channel(h, user)) {
 		return nil
 	}
-	if writing && (c.channels[h].archived || c.timedOutUntil(user) != 0) {
+	role := c.channelRoles[pair{h, user}]
+	if writing && (c.channels[h].archived || c.timedOutUntil(user) != 0 || role == "guest") {
 		return nil
 	}
-	role := c.channelRoles[pair{h, user}]
-	if role != "" && c.bots[user] {
+	if role != "" && role != "guest" && c.bots[user] {
 		return "admin"
 	}
 	return role

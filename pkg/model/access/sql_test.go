@@ -163,6 +163,11 @@ var keyProbes = []probe{
 			'hex'), 32)) = (ch.widened_at IS NULL)`),
 		want: func(*community, string, string) any { return true },
 	},
+	userProbe("Posts", access.Posts("mc.id", "ch", "mu.key"), allChannels, (*community).posts),
+	userProbe("PostingMember", access.PostingMember("mc.id", "ch.id", "mu.key"), allChannels,
+		func(c *community, user, h string) any {
+			return access.Seat{Role: c.channelRoles[pair{h, user}], Restricted: true}.Posts()
+		}),
 	userProbe("InChannel", access.InChannel("mc.id", "ch.id", "mu.key"), allChannels,
 		func(c *community, user, h string) any { return c.channel(h, user).Member }),
 	userProbe("StoredChannelRole", access.StoredChannelRole("mc.id", "ch.id", "mu.key"), allChannels,

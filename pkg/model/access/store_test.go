@@ -140,11 +140,12 @@ func insertDirectory(b *pgx.Batch, c *community) {
 func insertChannels(b *pgx.Batch, c *community) {
 	for h, ch := range c.channels {
 		b.Queue(`INSERT INTO ingest.channels (community_id, id, h, visibility, archived_at, created_by,
-				type, participants)
+				type, participants, restricted, announcement)
 			OVERRIDING SYSTEM VALUE
 			VALUES ($1, $2, $3, CASE WHEN $4 THEN 'private' ELSE 'open' END, CASE WHEN $5 THEN now() END, $6,
-				CASE WHEN $7 THEN 'dm' ELSE 'stream' END, CASE WHEN $7 THEN sha256($6) END)`,
-			c.id, channelIDs[h], h, ch.private, ch.archived, bytesOf("owner"), ch.conversation)
+				CASE WHEN $7 THEN 'dm' ELSE 'stream' END, CASE WHEN $7 THEN sha256($6) END, $8, $9)`,
+			c.id, channelIDs[h], h, ch.private, ch.archived, bytesOf("owner"), ch.conversation,
+			ch.restricted, ch.announcement)
 	}
 	for member, role := range c.channelRoles {
 		b.Queue(`INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role) VALUES ($1, $2, $3, $4)`,

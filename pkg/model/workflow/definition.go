@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/text/typed"
@@ -143,7 +144,7 @@ func (d *Definition) CallsWebhooks() bool {
 // AllowsOwner reports whether a user with the given channel role may own the workflow. The role of
 // a non-member is empty.
 func (d *Definition) AllowsOwner(role string) bool {
-	return IsAdmin(role) || role != "" && !d.CallsWebhooks()
+	return IsAdmin(role) || access.Seat{Role: role, Restricted: true}.Posts() && !d.CallsWebhooks()
 }
 
 // IsAdmin reports whether a channel role is owner or admin.
@@ -260,7 +261,7 @@ var approverRoles = map[Approver][]string{
 	"role:owner":  {"owner"},
 	"role:admin":  {"owner", "admin"},
 	"role:member": {"owner", "admin", "member"},
-	"any":         {"owner", "admin", "member", "guest", "bot"},
+	"any":         {"owner", "admin", "member", "bot"},
 }
 
 func parseApprover(text string) (Approver, error) {
@@ -291,10 +292,10 @@ func (a Approver) Group() string {
 	return ""
 }
 
-// Allows reports whether a user with the given key and channel role may decide. The caller must
-// check Group.
+// Allows reports whether a user with the given key and channel role may decide. A guest of the channel
+// may not, even by name. The caller must check Group.
 func (a Approver) Allows(key nostr.PubKey, role string) bool {
-	return string(a) == key.String() || slices.Contains(a.Roles(), role)
+	return string(a) == key.String() && access.Seat{Role: role}.Posts() || slices.Contains(a.Roles(), role)
 }
 
 // parseDuration also accepts whole seconds ("90"), as Buzz does.

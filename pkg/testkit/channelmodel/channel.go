@@ -12,6 +12,7 @@ const (
 	owner  = "owner"
 	admin  = "admin"
 	member = "member"
+	guest  = "guest"
 )
 
 // Channel is the modeled state of a channel. The zero value is a channel that does not exist.
@@ -45,7 +46,7 @@ func (c *Channel) Owners() int {
 // State returns the expected tags of the relay-signed state events for channel h, by kind and in
 // sorted order. It omits the role tags of kind 39003, which are the same for all channels.
 func (c *Channel) State(h string) map[nostr.Kind]nostr.Tags {
-	meta := nostr.Tags{{"d", h}, {"name", c.Name}, {"t", "stream"}}
+	meta := nostr.Tags{{"d", h}, {"name", c.Name}, {"t", "stream"}, {"join_role", member}}
 	for _, text := range []nostr.Tag{{"about", c.About}, {"topic", c.Topic}, {"purpose", c.Purpose}} {
 		if text[1] != "" {
 			meta = append(meta, text)

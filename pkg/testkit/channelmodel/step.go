@@ -53,7 +53,7 @@ var commands = []struct {
 		return c.Create(actor, Pick(t, "private", false, true))
 	}},
 	{6, func(c *Channel, t *rapid.T, actor, target string) Step {
-		return c.Put(actor, target, Pick(t, "role", "", owner, admin, member, "guest", "bot"))
+		return c.Put(actor, target, Pick(t, "role", "", owner, admin, member, guest, "bot"))
 	}},
 	{3, func(c *Channel, _ *rapid.T, actor, target string) Step { return c.Remove(actor, target) }},
 	{1, func(c *Channel, _ *rapid.T, actor, _ string) Step { return c.Leave(actor) }},
@@ -145,10 +145,15 @@ func (c *Channel) Put(actor, target, role string) Step {
 	if oldRole == newRole {
 		signed = nil
 	}
-	ranks := []string{"", "guest", "bot", member, admin, owner}
+	ranks := []string{"", guest, "bot", member, admin, owner}
 	demotes := slices.Index(ranks, newRole) < slices.Index(ranks, oldRole)
 	allowed := c.Visible(actor) && (!c.Archived || demotes) && c.canSetRole(actor, oldRole, newRole)
-	return c.step(actor, nostr.KindPutUser, tags, allowed, signed, func(after *Channel) { after.Roles[target] = newRole })
+	return c.step(actor, nostr.KindPutUser, tags, allowed, signed, func(after *Channel) {
+		after.Roles[target] = newRole
+		if demotes && newRole == guest && c.Private { // the guest could leave, and return with any of the codes
+			clear(after.codes)
+		}
+	})
 }
 
 // canSetRole reports whether actor may change a user's role. It assumes that actor can see the
@@ -161,7 +166,7 @@ func (c *Channel) canSetRole(actor, oldRole, newRole string) bool {
 		return oldRole != owner || c.Owners() > 1
 	case c.Roles[actor] == admin:
 		return oldRole != owner && newRole != owner
-	case c.Roles[actor] == "guest", c.Roles[actor] == "bot" && c.Private && newRole == member:
+	case c.Roles[actor] == guest, c.Roles[actor] == "bot" && c.Private && newRole == member:
 		return false
 	}
 	return oldRole == "" && newRole != owner && newRole != admin
@@ -210,7 +215,7 @@ func (c *Channel) Edit(actor, tag, value string) Step {
 	allowed := c.Exists && !c.Archived && c.manages(actor)
 	switch {
 	case tag == "topic", tag == "purpose":
-		allowed = c.Exists && !c.Archived && c.Roles[actor] != ""
+		allowed = c.Exists && !c.Archived && c.Roles[actor] != "" && c.Roles[actor] != guest
 	case tag == "archived" && value == "false", tag == "visibility" && value == "private":
 		allowed = c.Exists && c.manages(actor)
 	}
@@ -235,7 +240,8 @@ func (c *Channel) Edit(actor, tag, value string) Step {
 
 // Post sends a chat message (kind 9).
 func (c *Channel) Post(actor string) Step {
-	return c.step(actor, nostr.KindChat, nil, c.Visible(actor) && !c.Archived, nil, func(*Channel) {})
+	allowed := c.Visible(actor) && !c.Archived && c.Roles[actor] != guest
+	return c.step(actor, nostr.KindChat, nil, allowed, nil, func(*Channel) {})
 }
 
 // Delete deletes the channel (kind 9008).

@@ -15,13 +15,14 @@ REVOKE ALL ON FUNCTION workflow.is_bot FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION workflow.is_bot TO apiary_workflow;
 
 -- Returns a user's role in a channel: '' for a non-member who can read it, and NULL for a user who
--- cannot. With writing set, archived channels and timeouts also give NULL. A bot in the channel counts as an admin,
--- because only the channel's admins can give it a webhook or a workflow, and its tokens reach neither.
+-- cannot. With writing set, archived channels, timeouts and the role guest also give NULL. A bot that posts in the
+-- channel counts as an admin, because only the channel's admins can give it a webhook or a workflow, and its tokens
+-- reach neither.
 CREATE OR REPLACE FUNCTION workflow.channel_role(community bigint, channel bigint, user_key bytea, writing boolean)
 RETURNS text LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     RETURN (
-        SELECT coalesce(CASE WHEN m.role IS NOT NULL AND EXISTS (SELECT FROM ingest.bots
+        SELECT coalesce(CASE WHEN m.role <> 'guest' AND EXISTS (SELECT FROM ingest.bots
             WHERE community_id = community AND pubkey = user_key) THEN 'admin' END,
             m.role, CASE WHEN ch.visibility = 'open' AND NOT EXISTS (SELECT FROM ingest.community_members
             WHERE community_id = community AND pubkey = user_key AND role = 'guest') THEN '' END)
@@ -33,7 +34,7 @@ BEGIN
             AND (c.access <> 'closed'
                 OR EXISTS (SELECT FROM ingest.effective_members WHERE community_id = community AND pubkey = user_key))
             AND NOT EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = community AND pubkey = user_key)
-            AND NOT (writing AND (ch.archived_at IS NOT NULL
+            AND NOT (writing AND (ch.archived_at IS NOT NULL OR m.role IS NOT DISTINCT FROM 'guest'
                 OR EXISTS (SELECT FROM ingest.effective_timeouts
                     WHERE community_id = community AND pubkey = user_key))));
 END

@@ -41,7 +41,7 @@ func TestPins_MirrorsTheLatestList(t *testing.T) {
 }
 
 func TestPins_RequireAManagerOrParticipant(t *testing.T) {
-	const notManager = "only the channel's owners and admins can change its pins"
+	const notManager = "only the channel's owners and admins can replace its pins"
 	h := newChannelFixture(t, nostrtest.Tag("private"))
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"))
 	h.mustReject(notManager, "bob", nostr.KindUpdatePinList)
@@ -71,7 +71,7 @@ func TestParse_PinList(t *testing.T) {
 	extra := []nostrtest.Option{nostrtest.Tag("e", nostr.ID{1, 1}.String())}
 	for message, opts := range map[string][]nostrtest.Option{
 		"":                                   full,
-		"too many pins (maximum 100)":        append(extra, full...),
+		"too many pins (maximum 250)":        append(extra, full...),
 		"a pinned e tag must be an event ID": {nostrtest.Tag("e", "abc")},
 		"a pinned a tag must be an event address": {nostrtest.Tag("a", "1:"+nostrtest.PubKey("bob").String()+":")},
 	} {

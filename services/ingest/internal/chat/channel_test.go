@@ -183,19 +183,6 @@ func TestAuthorize_HiddenLooksLikeMissing(t *testing.T) {
 	}
 }
 
-func TestEdit_RejectsJoinRoleThatNobodyCouldGet(t *testing.T) {
-	const message = "nobody can join a closed channel; to use join_role, add the open tag"
-	tag := nostrtest.Tag
-	asMember := tag("join_role", "member")
-	h := newChannelFixture(t, tag("closed"))
-	h.mustReject(message, "alice", nostr.KindEditMetadata, asMember, tag("about", "news"))
-	h.mustSend("alice", nostr.KindEditMetadata, asMember, tag("open"))
-	h.mustReject(message, "alice", nostr.KindEditMetadata, asMember, tag("closed"))
-	h.mustSend("alice", nostr.KindEditMetadata, asMember, tag("private"), tag("closed"))
-	_, v := storetest.Check(nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindCreateChannel), asMember, tag("closed")))
-	require.Equal(t, message, v.Message)
-}
-
 // No command gives a participant a role, so these checks are the second line of defense.
 func TestAuthorize_NoRoleChangesWhoReadsADM(t *testing.T) {
 	for operation, authorize := range map[string]func(*channel.Channel) policy.Verdict{

@@ -256,18 +256,23 @@ func TestHuddle_ChatFollowsParentAfterInheritance(t *testing.T) {
 	require.False(t, f.isMember("carol", id))
 }
 
-func TestHuddle_GuestCannotBringOutsiders(t *testing.T) {
+func TestHuddle_EjectsANewGuestWithTheirBots(t *testing.T) {
 	f := newPrivateHuddles(t, "bob", "guest")
-	f.put("owner", "hall", "guest", "guest")
 	id := f.start("bob")
 	f.join("guest", id, uuid.New().String())
 	f.put("bob", id, "scribe", "bot")
 	f.join("scribe", id, uuid.New().String())
 
 	f.put("guest", id, "eve", "bot")
-	require.Equal(t, ingestv1.HuddleRefusal_HUDDLE_REFUSAL_NOT_MEMBER, f.try(f.request("eve", id)).GetRefusal())
 	f.put("guest", id, "mallory", "member")
 	require.False(t, f.isMember("mallory", id))
+
+	f.put("owner", "hall", "guest", "guest")
+	f.put("bob", id, "guest", "bot")
+	for _, name := range []string{"guest", "eve"} {
+		require.False(t, f.isMember(name, id), name)
+		require.Equal(t, ingestv1.HuddleRefusal_HUDDLE_REFUSAL_NOT_MEMBER, f.try(f.request(name, id)).GetRefusal(), name)
+	}
 }
 
 // No transaction marks the moment at which a sign-in lease runs out.

@@ -114,7 +114,7 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 		tags   tags
 		want   string // regular expression for the result of summarize
 	}{
-		{nostr.KindRelayJoinRequest, "bob", tags{tag("claim", invite.Code)}, `invite.claimed invite:\w{16}`},
+		{nostr.KindRelayJoinRequest, "bob", tags{tag("claim", invite.Code)}, `invite.claimed invite:[\w-]{36}`},
 		{nostr.KindRelayLeaveRequest, "bob", tags{tag("-")}, `member.left pubkey:bob`},
 		{nostr.KindRelayAddMember, "owner", tags{bob}, `member.added pubkey:bob requested_role=member`},
 		{nostr.KindRelayChangeRole, "owner", tags{bob, tag("role", "admin")}, `member.role_changed pubkey:bob role=admin`},
@@ -179,6 +179,16 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 		},
 		{nostr.KindHideConversation, "bob", tags{tag("h", dm)}, `conversation.hidden pubkey:bob`},
 
+		{
+			nostr.KindPinMessage, "owner",
+			tags{tag("h", "general"), storetest.E(first), nostrtest.Content("")},
+			`event.pinned event:` + storetest.HexID(first) + ` #general`,
+		},
+		{
+			nostr.KindUnpinMessage, "owner",
+			tags{tag("h", "general"), storetest.E(first), nostrtest.Content("")},
+			`event.unpinned event:` + storetest.HexID(first) + ` #general`,
+		},
 		{
 			nostr.KindDeleteEvent, "owner",
 			tags{tag("h", "general"), storetest.E(first)},

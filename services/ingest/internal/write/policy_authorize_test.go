@@ -30,7 +30,7 @@ func TestAuthorize_Verdicts(t *testing.T) {
 				channel("archived"): {ID: 3, Archived: true}, channel("gone"): {ID: 4, Private: true, Archived: true},
 				channel("mine"): {ID: 5, Private: true},
 			},
-			ChannelMembers: map[policy.ChannelMemberKey]bool{{ChannelKey: channel("mine"), PubKey: alice}: true},
+			ChannelRoles: map[policy.ChannelMemberKey]string{{ChannelKey: channel("mine"), PubKey: alice}: "member"},
 		}
 	}
 	in := func(community tenant.ID) policy.Submission {

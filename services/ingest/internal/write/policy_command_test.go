@@ -60,7 +60,7 @@ func TestCheck_RejectsTagsThatCommandsWouldIgnore(t *testing.T) {
 		{nostr.KindPutUser, tags{bob, hall}, tag("until", "1"), `support the tag "until"`},
 		{nostr.KindCreateInvite, tags{hall, tag("code", "12345678")}, tag("max_uses", "1"), `support the tag "max_uses"`},
 		{nostr.KindCreateChannel, tags{hall, tag("join_role", "member")}, tag("t", "Label"), "a label must have"},
-		{nostr.KindCreateChannel, tags{hall, tag("client", "x")}, tag("join_role", "guest"), "join_role must be member"},
+		{nostr.KindCreateChannel, tags{hall, tag("client", "x")}, tag("join_role", "writer"), "join_role must be member"},
 		{nostr.KindTriggerWorkflow, tags{id}, tag("d", "other"), "only one d tag"},
 		{nostr.KindDenyApproval, tags{tag("d", nostr.ID{1}.String())}, tag("d", "other"), "only one d tag"},
 	} {

@@ -72,7 +72,8 @@ type channelRow struct {
 var sqlChannels = stmt.Query[channelsArgs, channelRow](access.ReaderCTE+`, `+guestsCTE+`
 SELECT ch.position, ch.h AS id, ch.name, ch.type, ch.about, ch.topic, ch.visibility = 'private' AS private,
     ch.archived_at IS NOT NULL AS archived, ch.closed OR ch.visibility = 'private' AS closed, ch.restricted
-        OR ch.visibility = 'private' AS restricted, coalesce(ch.ttl_seconds, 0) AS ttl,
+        OR ch.visibility = 'private' OR ch.announcement AS restricted, coalesce(ch.ttl_seconds, 0) AS ttl,
+    CASE WHEN ch.announcement THEN 'guest' ELSE '' END AS join_role,
     `+membership+`, CASE WHEN @ids::text[] IS NULL AND NOT @joined THEN false ELSE `+hasGuests+` END AS has_guests,
     CASE WHEN ch.type = 'dm' AND ch.created_by <> `+self+` THEN `+hasNoMessage+` ELSE false END AS unstarted,
     CASE WHEN ch.type = 'dm' THEN ARRAY(SELECT m.pubkey `+membersOf("ch.id")+`

@@ -14,7 +14,7 @@ import (
 type channelCommands struct {
 	List    channelListCmd    `cmd:"" help:"List the channels that you can see."`
 	Members channelMembersCmd `cmd:"" help:"List the members of a channel."`
-	Set     channelSetCmd     `cmd:"" help:"Rename, describe or archive a channel."`
+	Set     channelSetCmd     `cmd:"" help:"Rename, describe or archive a channel, or make it an announcement channel."`
 	Create  channelCreateCmd  `cmd:"" help:"Create a channel and print its ID."`
 	Add     channelAddCmd     `cmd:"" help:"Add a member to a channel, or change a member's role."`
 	Remove  channelRemoveCmd  `cmd:"" help:"Remove a member from a channel, effective immediately."`
@@ -30,11 +30,12 @@ type channelCreateCmd struct {
 	About     string `help:"Description of the channel." env:"-" placeholder:"TEXT"`
 	Type      string `help:"Channel type: stream, forum or workflow." enum:"stream,forum,workflow" default:"stream" env:"-"`
 	Private   bool   `help:"Hide the channel from non-members." env:"-"`
+	JoinRole  string `help:"Role of those who join. With guest, they only read and react, as in an announcement channel." enum:"member,guest" default:"member" env:"-"`
 }
 
 func (c *channelCreateCmd) Run(ctx context.Context, env command.Env) error {
 	opts := sdk.ChannelOptions{
-		ID: c.ID, Name: c.Name, About: c.About, Type: c.Type, Private: c.Private, UniqueName: true,
+		ID: c.ID, Name: c.Name, About: c.About, Type: c.Type, Private: c.Private, JoinRole: c.JoinRole, UniqueName: true,
 	}
 	return c.create(ctx, env, sdk.CreateChannel(opts))
 }
@@ -48,12 +49,27 @@ type channelFlags struct {
 type channelAddCmd struct {
 	channelFlags `embed:""`
 	User         command.User `arg:"" help:"Name or public key."`
-	Role         string       `help:"Channel role: owner, admin, member, guest or bot." enum:"owner,admin,member,guest,bot" default:"member" env:"-"`
+	Role         string       `help:"Channel role: owner, admin, member, bot, or guest, who only reads. Default: the role of those who join." enum:"owner,admin,member,guest,bot," default:"" env:"-"`
 }
 
 func (c *channelAddCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, sdk.AddMember(c.Channel.ID, c.User.Key, c.Role),
-		"added %s to %s as %s", c.User.Text, c.Channel.Text, c.Role)
+	return c.Do(ctx, env, "publish", func(ctx context.Context, relay *sdk.Client) error {
+		role := c.Role
+		if role == "" {
+			// If the channel cannot be read, the relay either refuses the command or chooses the role.
+			if ch, err := relay.Channel(ctx, c.Channel.ID); err == nil && ch.JoinRole == "" {
+				role = "member"
+			}
+		}
+		receipt, err := relay.Publish(ctx, sdk.AddMember(c.Channel.ID, c.User.Key, role))
+		switch {
+		case err != nil:
+			return err
+		case role == "":
+			return env.Print(receipt, "added %s to %s", c.User.Text, c.Channel.Text)
+		}
+		return env.Print(receipt, "added %s to %s as %s", c.User.Text, c.Channel.Text, role)
+	})
 }
 
 type channelRemoveCmd struct {
@@ -128,9 +144,9 @@ func (c *channelListCmd) Run(ctx context.Context, env command.Env) error {
 			}
 			channels = slices.DeleteFunc(channels, func(ch sdk.Channel) bool { return !joined[ch.ID] })
 		}
-		header := []any{"ID", "NAME", "TYPE", "PRIVATE", "ARCHIVED", "TOPIC"}
+		header := []any{"ID", "NAME", "TYPE", "PRIVATE", "ARCHIVED", "JOIN ROLE", "TOPIC"}
 		return command.List(env, slices.DeleteFunc(channels, sdk.Channel.IsDM), header, func(ch sdk.Channel) []any {
-			return []any{ch.ID, ch.Name, ch.Type, ch.Private, ch.Archived, cmp.Or(ch.Topic, ch.About)}
+			return []any{ch.ID, ch.Name, ch.Type, ch.Private, ch.Archived, cmp.Or(ch.JoinRole, "member"), cmp.Or(ch.Topic, ch.About)}
 		})
 	})
 }
@@ -171,15 +187,52 @@ type channelSetCmd struct {
 	Topic        *string `help:"Current topic." env:"-"`
 	Purpose      *string `help:"Purpose of the channel." env:"-"`
 	Archived     *bool   `help:"Archive the channel, or restore it with --archived=false." env:"-"`
+	JoinRole     *string `help:"Role of those who join from now on. With guest, they only read and react, as in an announcement channel." enum:"member,guest" env:"-"`
+	MakeReaders  bool    `help:"Give the role guest to those who have the role member, except you and the community's bots." env:"-"`
 }
 
 func (c *channelSetCmd) Run(ctx context.Context, env command.Env) error {
-	update := sdk.ChannelUpdate{Name: c.Name, About: c.About, Topic: c.Topic, Purpose: c.Purpose, Archived: c.Archived}
-	if update == (sdk.ChannelUpdate{}) {
-		return command.Usagef("nothing to change; specify --name, --about, --topic, --purpose or --archived")
+	update := sdk.ChannelUpdate{
+		Name: c.Name, About: c.About, Topic: c.Topic, Purpose: c.Purpose, Archived: c.Archived, JoinRole: c.JoinRole,
+	}
+	edits := update != sdk.ChannelUpdate{}
+	if !edits && !c.MakeReaders {
+		return command.Usagef(
+			"nothing to change; specify --name, --about, --topic, --purpose, --archived, --join-role or --make-readers")
 	}
 	update.UniqueName = c.Name != nil
-	return c.execute(ctx, env, sdk.UpdateChannel(c.Channel.ID, update), "updated %s", c.Channel.Text)
+	return c.Do(ctx, env, "publish", func(ctx context.Context, relay *sdk.Client) (err error) {
+		var result any = command.Fields{"channel": c.Channel.ID}
+		if edits {
+			if result, err = relay.Publish(ctx, sdk.UpdateChannel(c.Channel.ID, update)); err != nil {
+				return err
+			}
+		}
+		if err := c.offerReaders(ctx, env, relay); err != nil {
+			return err
+		}
+		return env.Print(result, "updated %s", c.Channel.Text)
+	})
+}
+
+// offerReaders carries out --make-readers, or suggests it if the channel has become an announcement channel.
+func (c *channelSetCmd) offerReaders(ctx context.Context, env command.Env, relay *sdk.Client) error {
+	if !c.MakeReaders && (c.JoinRole == nil || *c.JoinRole != "guest") {
+		return nil
+	}
+	posters, err := relay.Posters(ctx, c.Channel.ID)
+	switch {
+	case err != nil, len(posters) == 0:
+		return err
+	case !c.MakeReaders:
+		env.Notef("members who can still post: %d; to make them readers, add --make-readers", len(posters))
+		return nil
+	}
+	if err := relay.MakeReaders(ctx, c.Channel.ID, posters...); err != nil {
+		return err
+	}
+	env.Notef("members who became readers: %d", len(posters))
+	return nil
 }
 
 type canvasCommands struct {

@@ -67,11 +67,6 @@ type pinAddCmd struct {
 func (c *pinAddCmd) Run(ctx context.Context, env command.Env) error {
 	pin := c.Event.pin()
 	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
-		if pin.Address == "" { // the relay would accept a mistyped ID
-			if _, err := relay.Event(ctx, pin.ID); err != nil {
-				return sdk.Receipt{}, err
-			}
-		}
 		return relay.Pin(ctx, c.Channel.ID, pin)
 	})
 }

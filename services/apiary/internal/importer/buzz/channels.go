@@ -2,7 +2,6 @@ package buzz
 
 import (
 	"context"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -43,6 +42,9 @@ SELECT channel_id::text, encode(pubkey, 'hex'), encode(coalesce(invited_by, pubk
     hidden_at IS NOT NULL
 FROM channel_members WHERE community_id = $1 AND removed_at IS NULL ORDER BY joined_at, pubkey`,
 		[]any{&ch.id, hexKey{&m.key}, hexKey{&m.addedBy}, &m.role, &m.hidden}, func() error {
+			if m.role == "guest" && !im.schema.has("channels.join_role") { // guests posted until Buzz added that
+				m.role = "member"
+			}
 			members[ch.id] = append(members[ch.id], m)
 			return nil
 		}); err != nil {
@@ -72,7 +74,7 @@ func (im *copier) addChannel(ch channelRow, all []membership) {
 	}
 	direct := ch.channelType == "dm"
 	if !direct {
-		all = im.narrow(&ch, all)
+		im.narrow(&ch)
 	}
 	list := &nostr.Event{Kind: nostr.KindChannelMembers}
 	for _, m := range all {
@@ -101,33 +103,13 @@ func (im *copier) addChannel(ch channelRow, all []membership) {
 	s.add(r)
 }
 
-// narrow replaces the restrictions that this relay lacks with the nearest stricter ones. It returns the
-// members that remain.
-func (im *copier) narrow(ch *channelRow, all []membership) []membership {
-	s := &im.state
-	// Buzz's guests lost the right to write by the time that it added join_role. Here they would have it.
-	all = slices.DeleteFunc(all, func(m membership) bool {
-		isReader := m.role == "guest" && im.schema.has("channels.join_role")
-		if isReader {
-			ch.readOnly = true
-			s.skip("channel members", ch.id+"/"+m.key.String(), "a guest can only read in Buzz, but could write here")
-		}
-		return isReader
-	})
-	var note string
-	switch {
-	case ch.private:
-		return all
-	case ch.unlisted:
+// narrow replaces the restrictions that this relay lacks with the nearest stricter ones.
+func (im *copier) narrow(ch *channelRow) {
+	if ch.unlisted && !ch.private {
+		const note = "Unlisted and system channels are private here"
 		ch.private = true
-		note = "Unlisted and system channels are private here"
-	case ch.readOnly:
-		note = "In channels with read-only guests, only members write, and an owner or admin must add them"
-	default:
-		return all
+		im.state.narrowed[note] = append(im.state.narrowed[note], strconv.Quote(ch.name))
 	}
-	s.narrowed[note] = append(s.narrowed[note], strconv.Quote(ch.name))
-	return all
 }
 
 func (s *state) addMembership(ch channelRow, m membership) {
@@ -159,8 +141,8 @@ func (ch channelRow) tags() nostr.Tags {
 	if ch.private {
 		tags = append(tags, nostr.Tag{"private"})
 	}
-	if ch.readOnly && !ch.private {
-		tags = append(tags, nostr.Tag{"restricted"}, nostr.Tag{"closed"})
+	if ch.readOnly {
+		tags = append(tags, nostr.Tag{"join_role", "guest"})
 	}
 	if ch.ttl > 0 {
 		// Activity in Buzz changes the deadline, and thereby restarts the timer here.

@@ -11,7 +11,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
-	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -52,11 +51,6 @@ var (
 
 // applyEffects does what a change needs besides being stored. changed has only the fields that differ.
 func applyEffects(ctx context.Context, tx *txn.Tx, changed *api.Settings) error {
-	if changed.DefaultChannels != nil {
-		if err := channel.CheckDefaults(ctx, tx.Reader, *changed.DefaultChannels); err != nil {
-			return err
-		}
-	}
 	if changed.RetentionDays != nil {
 		if err := ScheduleSweep(ctx, tx, "", *changed.RetentionDays); err != nil {
 			return err

@@ -35,8 +35,13 @@ type SetProfile struct {
 	Display bool
 }
 
-// Register adds the command of kind 9033 to r.
+// Register adds the command of kind 9033 to r, and lets kind 9002 change the default channels.
 func Register(r *command.Registry) {
+	r.SetDefaultChannels = func(ctx context.Context, tx *txn.Tx, ids []string) error {
+		change := api.Settings{DefaultChannels: &ids}
+		tx.Audit(audit.CommunityUpdated, Object(change))
+		return Apply(ctx, tx, api.Moderator, change)
+	}
 	r.Register(command.Handler[*SetProfile]{
 		Kind:    nostr.KindRelaySetProfile,
 		Rules:   policy.CommandRules{AllowTimedOut: true},

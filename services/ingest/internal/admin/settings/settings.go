@@ -1,5 +1,5 @@
 // Package settings is the only writer of a community's settings, which [api.Settings] declares. The HTTP
-// API, the operator, NIP-86 and kind 9033 all change them through [Apply].
+// API, the operator, NIP-86 and kinds 9002 and 9033 all change them through [Apply].
 package settings
 
 import (
@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/declared"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -109,6 +110,11 @@ func prepare(ctx context.Context, tx *txn.Tx, role api.Caller, change *api.Setti
 }
 
 func store(ctx context.Context, tx *txn.Tx, change *api.Settings, columns []string) error {
+	if change.DefaultChannels != nil {
+		if err := channel.PrepareDefaults(ctx, tx, *change.DefaultChannels); err != nil {
+			return err
+		}
+	}
 	values, err := json.Marshal(change)
 	if err != nil {
 		return fmt.Errorf("encode settings: %w", err)

@@ -84,11 +84,11 @@ WHERE d.community_id = $1 AND d.id = $2::text::uuid AND d.owner = $3 AND NOT wor
 ORDER BY d.created_at DESC LIMIT 1`,
 	stmt.Uses("definitions_id"))
 
-// sqlHosted returns the indexes at which $3 has a hosted agent that is a member of the channel in $2.
+// sqlHosted returns the indexes at which $3 has a hosted agent that posts in the channel in $2.
 var sqlHosted = stmt.Query3[tenant.ID, []int64, []nostr.PubKey, int](`
 SELECT q.n - 1 FROM unnest($2::bigint[], $3::bytea[]) WITH ORDINALITY AS q (channel_id, pubkey, n)
 WHERE EXISTS (SELECT FROM ingest.hosted_agents_by_pubkey($1, q.pubkey))
-    AND ` + access.InChannel("$1", "q.channel_id", "q.pubkey") + ` AND ` + access.Listed("$1", "q.pubkey") + `
+    AND ` + access.PostingMember("$1", "q.channel_id", "q.pubkey") + ` AND ` + access.Listed("$1", "q.pubkey") + `
 ORDER BY q.n`)
 
 var profileLink = regexp.MustCompile(`nostr:((?:npub|nprofile)1\w+)`)
@@ -107,7 +107,7 @@ type message struct {
 	event *nostr.Event
 }
 
-// keepHosted returns the prompts whose agent is hosted, and is a member of the channel.
+// keepHosted returns the prompts whose agent is hosted, and is a member who posts in the channel.
 func keepHosted(ctx context.Context, r txn.Reader, prompts []prompt) ([]prompt, error) {
 	if len(prompts) == 0 {
 		return nil, nil

@@ -59,6 +59,7 @@ func refuse(name, detail string) error { return &slackError{name: name, detail: 
 var slackNames = map[errcode.Code]string{
 	errcode.ChannelArchived:           "is_archived",
 	errcode.ChannelMembershipRequired: "not_in_channel",
+	errcode.ChannelReadOnly:           "restricted_action_read_only_channel",
 	errcode.ParentNotFound:            "thread_not_found",
 	errcode.ReactionExists:            "already_reacted",
 	errcode.TargetNotMember:           "user_not_found",

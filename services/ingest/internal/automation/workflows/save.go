@@ -167,8 +167,8 @@ func saveWorkflow(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, erro
 	switch {
 	case err != nil:
 		return policy.Verdict{}, err
-	case ch.ActorRole == "":
-		return policy.NotChannelMember, nil
+	case !ch.CheckPoster().Accepted():
+		return ch.CheckPoster(), nil
 	case ch.Archived:
 		return policy.ChannelArchived, nil
 	case !s.definition.AllowsOwner(string(ch.ActorRole)):

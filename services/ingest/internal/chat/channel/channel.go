@@ -28,6 +28,7 @@ var sqlChannel = stmt.Query2[tenant.ID, string, channelRow](`
 SELECT id, acl_version, name, about, picture, banner, topic, purpose, type, visibility = 'private' AS private,
     coalesce(ttl_seconds, 0) AS ttl,
     previous_required, archived_at IS NOT NULL AS archived, ttl_deadline, restricted, closed,
+    announcement, ` + isDefault + ` AS default,
     labels, created_by AS creator, created_at,
     deleted_at IS NOT NULL AS deleted
 FROM ingest.channels WHERE community_id = $1 AND h = $2`)
@@ -112,10 +113,20 @@ type Spec struct {
 	Private bool
 	// Restricted allows only members to write, and Closed requires an invite to join (NIP-29).
 	Restricted, Closed bool
+	// Announcement makes those who join guests, who only read and react.
+	Announcement bool
 	// TTL is the idle time in seconds after which the channel is archived, or 0 for never.
 	TTL int32
 	// PreviousRequired requires messages to reference earlier events (NIP-29 previous tag).
 	PreviousRequired bool
+}
+
+// JoinRole returns the role of a new member for whom nobody has chosen one.
+func (s *Spec) JoinRole() Role {
+	if s.Announcement {
+		return RoleGuest
+	}
+	return RoleMember
 }
 
 // Channel is a channel's state together with the roles of a command's actor and target.
@@ -131,6 +142,8 @@ type Channel struct {
 	// Creator never changes. For an imported channel, it is the Origin, which is nobody's key.
 	Creator   nostr.PubKey
 	CreatedAt time.Time
+	// Default is true if the community's default_channels names the channel.
+	Default bool
 	// Deleted is true while the channel is in the trash. It is then private and archived, and has no members.
 	Deleted bool
 	// ActorRole and TargetRole are empty for non-members. ActorRole is also empty during a ban.
@@ -148,6 +161,7 @@ type Channel struct {
 	target       standing
 
 	actor      access.User
+	actorKey   nostr.PubKey
 	standsIn   bool
 	moderating bool // set only by permit
 	aclVersion uint64
@@ -179,6 +193,7 @@ func loadAs(ctx context.Context, tx *txn.Tx, h string, actor, target nostr.PubKe
 		ch.ActorRole = row.ActorRole
 		ch.actor.Role = row.CommunityRole
 	}
+	ch.actorKey = actor
 	ch.standsIn = row.StandsIn
 	ch.TargetRole = row.TargetRole
 	ch.Owners = row.Owners
@@ -212,8 +227,9 @@ func Read(ctx context.Context, r txn.Reader, h string) (*Channel, error) {
 // updateState copies ch into the batch state, from which envelope headers are built.
 func updateState(tx *txn.Tx, ch *Channel) {
 	tx.State.Channels[policy.ChannelKey{Community: tx.Community, H: ch.H}] = policy.Channel{
-		ID: ch.ID, Private: ch.Private, Restricted: ch.Restricted, Archived: ch.Archived, ACLVersion: ch.aclVersion,
-		System: ch.Type == System, MaybeHidden: ch.Type == Direct,
+		ID: ch.ID, Private: ch.Private, Restricted: ch.Restricted, Announcement: ch.Announcement, Archived: ch.Archived,
+		ACLVersion: ch.aclVersion,
+		System:     ch.Type == System, MaybeHidden: ch.Type == Direct,
 	}
 }
 
@@ -269,6 +285,22 @@ func (ch *Channel) actingRole() Role {
 // CanManage reports whether the actor manages the channel or owns an agent that owns it. Owning
 // such an agent does not make a private channel visible.
 func (ch *Channel) CanManage() bool { return ch.actingRole().Manages() || ch.OwnsOwner }
+
+// CheckPoster rejects an actor who is not one of the members who post in the channel.
+func (ch *Channel) CheckPoster() policy.Verdict {
+	switch role := ch.actingRole(); {
+	case role == "":
+		return policy.NotChannelMember
+	case !ch.posts(role):
+		return policy.ReadOnly
+	}
+	return policy.Verdict{}
+}
+
+// posts reports whether someone who sees the channel, and has the role, writes in it.
+func (ch *Channel) posts(role Role) bool {
+	return access.Seat{Role: string(role), Restricted: ch.Restricted, Announcement: ch.Announcement}.Posts()
+}
 
 // CheckWritable rejects commands in missing, hidden and archived channels. Missing and hidden
 // channels get the same verdict.

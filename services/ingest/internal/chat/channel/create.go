@@ -34,24 +34,26 @@ type createChannelArgs struct {
 	Actor            nostr.PubKey
 	Restricted       bool
 	Closed           bool
+	Announcement     bool
 }
 
 type createChannelRow struct {
 	ID          int64
 	ACLVersion  uint64
 	TTLDeadline *time.Time
+	Default     bool
 	CreatedAt   time.Time
 }
 
 // The community lock rules out a conflict.
 var sqlCreateChannel = stmt.Query[createChannelArgs, createChannelRow](`
 INSERT INTO ingest.channels (community_id, h, name, about, picture, banner, topic, purpose, type, visibility,
-    ttl_seconds, ttl_deadline, previous_required, snapshot_due, created_by, restricted, closed, labels)
+    ttl_seconds, ttl_deadline, previous_required, snapshot_due, created_by, restricted, closed, announcement, labels)
 VALUES (@community, @h, @name, @about, @picture, @banner, @topic, @purpose, @type, CASE WHEN @private THEN 'private'
     ELSE 'open' END,
     nullif(@ttl, 0), now() + make_interval(secs => nullif(@ttl, 0)), @previous_required, @snapshot_due, @actor,
-    @restricted, @closed, coalesce(@labels::text[], '{}'))
-RETURNING id, acl_version, ttl_deadline, created_at`)
+    @restricted, @closed, @announcement, coalesce(@labels::text[], '{}'))
+RETURNING id, acl_version, ttl_deadline, created_at, ` + isDefault + ` AS default`)
 
 // AlreadyExists rejects the creation of a channel whose ID is taken.
 var AlreadyExists = policy.Verdict{Reason: fault.Exists, Message: "channel already exists"}
@@ -74,13 +76,17 @@ func (s *Store) createHandler() command.Handler[*Create] {
 		Replay:  replayCreate,
 		Action:  audit.ChannelCreated,
 		Object: func(tx *txn.Tx, c *Create) audit.Object {
-			return audit.Channel(tx.Channel).With("type", string(c.Type)).With("visibility", visibilityName(c.Private))
+			object := audit.Channel(tx.Channel).With("type", string(c.Type)).With("visibility", visibilityName(c.Private))
+			if c.Announcement {
+				object = object.With("join_role", string(RoleGuest))
+			}
+			return object
 		},
 	}
 }
 
 func parseCreate(ve *policy.ValidatedEvent) (*Create, policy.Verdict) {
-	fields, v := parseCommandFields(ve.Event.Tags)
+	fields, v := parseFields(ve.Event.Tags)
 	if !v.Accepted() {
 		return nil, v
 	}
@@ -99,7 +105,7 @@ func parseCreate(ve *policy.ValidatedEvent) (*Create, policy.Verdict) {
 	if fields.Archived != nil && *fields.Archived {
 		return nil, policy.Invalid("a new channel cannot be archived")
 	}
-	if v := fields.checkAccessFlags(spec.Private, false); !v.Accepted() {
+	if v := fields.checkAccessFlags(spec.Private); !v.Accepted() {
 		return nil, v
 	}
 	fields.apply(&spec)
@@ -128,12 +134,13 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 		Community: tx.Community, H: ch.H, Name: c.Name, About: c.About, Picture: c.Picture, Banner: c.Banner,
 		Topic: c.Topic, Purpose: c.Purpose, Type: c.Type, Private: c.Private, TTL: c.TTL,
 		PreviousRequired: c.PreviousRequired, SnapshotDue: tx.Key == nil, Actor: tx.Actor,
-		Restricted: c.Restricted, Closed: c.Closed, Labels: c.Labels,
+		Restricted: c.Restricted, Closed: c.Closed, Announcement: c.Announcement, Labels: c.Labels,
 	}
 	err = sqlCreateChannel(args).Scan(ctx, tx.Conn, &row)
 	ch.ID = row.ID
 	ch.aclVersion = row.ACLVersion
 	ch.deadline = row.TTLDeadline
+	ch.Default = row.Default
 	ch.Creator = tx.Actor
 	ch.CreatedAt = row.CreatedAt
 	if err != nil {

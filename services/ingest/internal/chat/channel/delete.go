@@ -132,6 +132,9 @@ func Restore(ctx context.Context, tx *txn.Tx, h string) (*Channel, error) {
 	if err := notifyMembers(ctx, tx, ch, nostr.KindMemberAdded); err != nil {
 		return nil, err
 	}
+	if err := refreshPins(ctx, tx, ch); err != nil {
+		return nil, err
+	}
 	return ch, emitSnapshot(ctx, tx, ch, allParts)
 }
 

@@ -58,7 +58,7 @@ func JoinInvited(ctx context.Context, tx *txn.Tx, h string, maker nostr.PubKey) 
 	if err != nil || !ch.mayInvite() || ch.TargetRole != "" {
 		return err
 	}
-	if _, err := Add(ctx, tx, ch, "invite", Member{Key: guest, Role: RoleMember, AddedBy: maker[:]}); err != nil {
+	if _, err := Add(ctx, tx, ch, "invite", Member{Key: guest, Role: ch.JoinRole(), AddedBy: maker[:]}); err != nil {
 		return err
 	}
 	EmitNotice(tx, ch, notice{Type: "member_joined", Actor: maker.String(), Target: guest.String()})

@@ -43,6 +43,8 @@ type Source struct {
 	archived bool
 	signer   nostr.PubKey
 	members  map[nostr.PubKey]Role
+	// guestsPost is true if the source has no join_role. Neither Buzz nor Apiary had read-only guests before that.
+	guestsPost bool
 }
 
 // ParseState parses a kind 39000 event followed by the channel's admin, member and pin lists. It
@@ -70,7 +72,11 @@ func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
 		}
 	}
 	fields.apply(&s.spec)
+	s.guestsPost = fields.Announcement == nil
 	set(&s.archived, fields.Archived)
+	if s.spec.Announcement && !s.spec.Closed {
+		s.spec.Restricted = false // join_role implies the flag
+	}
 	if s.spec.Private || s.spec.Type == Direct || tags.Count("hidden") > 0 {
 		s.spec.Private = true // implies Restricted and Closed
 		s.spec.Restricted = false
@@ -95,6 +101,9 @@ func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
 // role maps the labels in a list entry to a role. NIP-29 lets each relay name its own roles.
 func (s *Source) role(list nostr.Kind, labels []string) Role {
 	if s.spec.Type == Direct {
+		return RoleMember
+	}
+	if slices.Contains(labels, string(RoleGuest)) && s.guestsPost && list != nostr.KindChannelAdmins {
 		return RoleMember
 	}
 	for _, r := range roleDescriptions {
@@ -199,6 +208,7 @@ func (s *Source) Update(ctx context.Context, tx *txn.Tx) error {
 	ch.Private = ch.Private || s.spec.Private
 	ch.Restricted = ch.Restricted || s.spec.Restricted
 	ch.Closed = ch.Closed || s.spec.Closed
+	ch.Announcement = ch.Announcement || s.spec.Announcement
 	ch.Archived = s.archived
 	tx.Audit(audit.ChannelUpdated, audit.Channel(s.h).With("visibility", visibilityName(ch.Private)))
 	err = cmp.Or(saveChanges(ctx, tx, &before, ch), bumpACL(ctx, tx, ch),

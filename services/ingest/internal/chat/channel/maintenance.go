@@ -148,8 +148,8 @@ func (s *Store) modify(ctx context.Context, key policy.ChannelKey, fn func(tx *t
 	})
 }
 
-// SignSnapshots signs the state of up to limit channels that changed while the relay had no key, or whose tags
-// an upgrade has changed. It returns the number of channels found.
+// SignSnapshots signs the state of up to limit channels that changed while the relay had no key, whose tags an
+// upgrade has changed, or whose pinned message was deleted. It returns the number of channels found.
 func (s *Store) SignSnapshots(ctx context.Context, limit int) (int, error) {
 	return s.signDue(ctx, sqlChannelsDue, sqlIsSnapshotDue, allParts, limit)
 }
@@ -174,6 +174,11 @@ func (s *Store) signDue(
 		err = errors.Join(err, s.modify(ctx, key, func(tx *txn.Tx, ch *Channel) error {
 			if due, err := isDueQuery(tx.Community, ch.ID).One(ctx, tx.Conn); err != nil || !due {
 				return err
+			}
+			if parts == allParts {
+				if err := refreshPins(ctx, tx, ch); err != nil {
+					return err
+				}
 			}
 			replaced, err := emitKeyNotices(ctx, tx, ch)
 			if err != nil {

@@ -36,7 +36,7 @@ const (
 type PutUser struct {
 	Target nostr.PubKey
 	// Role is optional. If it is empty, an existing member's role is unchanged and a new member gets
-	// RoleMember, or the lower role of the owner who brings it.
+	// the channel's JoinRole, or the lower role of the owner who brings it.
 	Role Role
 }
 
@@ -98,7 +98,7 @@ func parsePutUser(tag nostr.Tag, role string) (PutUser, policy.Verdict) {
 
 // Authorize checks the actor's permissions. Unless the channel is closed, anyone who can see it may
 // add members, except for its guests and those of the community. Nobody grants a role above their
-// own, or above the member role that they could get by joining.
+// own, or above the role that they could get by joining. Only managers choose who posts announcements.
 func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 	if v := ch.CheckVisible(); !v.Accepted() {
 		return v
@@ -113,8 +113,11 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 		return fixedMembership
 	case ch.TargetRole == "" && ch.actor.Role == access.RoleGuest:
 		return policy.NotForGuests
-	case ch.TargetRole == "" && actor == RoleGuest:
+	case ch.TargetRole == "" && (actor == RoleGuest || actor == "" && ch.Announcement && p.Target != ch.actorKey):
 		return policy.Invalid("guests cannot add members").WithCode(errcode.NotForGuests)
+	case ch.TargetRole == "" && ch.Announcement && p.newRole(ch) != RoleGuest && !actor.Manages():
+		return policy.Invalid("only owners/admins may let someone post in an announcement channel").
+			WithCode(errcode.ChannelAdminRequired)
 	case ch.TargetRole == "" && actor == RoleBot && (ch.Private || ch.Closed) && p.newRole(ch) == RoleMember:
 		return policy.Invalid("a bot can add only bots and guests to this channel")
 	case ch.TargetRole == "" && p.Role.Manages() && !actor.Manages():
@@ -133,7 +136,7 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 }
 
 // newRole returns the role that the target gets if p changes it.
-func (p *PutUser) newRole(ch *Channel) Role { return cmp.Or(p.Role, ch.capRole(RoleMember)) }
+func (p *PutUser) newRole(ch *Channel) Role { return cmp.Or(p.Role, ch.capRole(ch.JoinRole())) }
 
 func (p *PutUser) demotes(ch *Channel) bool { return p.Role != "" && ch.TargetRole.outranks(p.Role) }
 
@@ -184,6 +187,9 @@ func putUsers(ctx context.Context, tx *txn.Tx, list []PutUser) (policy.Verdict, 
 	for _, p := range list[:len(list)-1] {
 		tx.Audit(audit.ChannelMemberSet, p.object(tx))
 	}
+	if err := endInvitesOfDemoted(ctx, tx, ch, list, standings); err != nil {
+		return policy.Verdict{}, err
+	}
 	members, added := planPuts(ch, list, standings)
 	if len(members) == 0 {
 		return policy.Verdict{}, nil
@@ -192,6 +198,17 @@ func putUsers(ctx context.Context, tx *txn.Tx, list []PutUser) (policy.Verdict, 
 		return policy.Verdict{}, err
 	}
 	return policy.Verdict{}, announceMembers(ctx, tx, ch, added...)
+}
+
+// endInvitesOfDemoted ends the invites of a channel that needs one, if list makes a member a guest. That person may
+// know their codes, and could leave and return as a member.
+func endInvitesOfDemoted(ctx context.Context, tx *txn.Tx, ch *Channel, list []PutUser, standings []standing) error {
+	for i, p := range list {
+		if p.Role == RoleGuest && standings[i].Role.outranks(RoleGuest) && (ch.Private || ch.Closed) && !ch.Announcement {
+			return tx.Run(ctx, "end invites", sqlEndInvites(tx.Community, ch.ID))
+		}
+	}
+	return nil
 }
 
 // planPuts returns the memberships that list changes, and the keys of the new members among them.
@@ -226,8 +243,8 @@ func AddBot(ctx context.Context, tx *txn.Tx, h string, agent nostr.PubKey) error
 	return err
 }
 
-// authorizePuts checks each element of list, given its standing and its invitee. Several targets can only be added,
-// because role changes that are allowed one by one could together leave the channel without an owner.
+// authorizePuts checks each element of list, given its standing and its invitee. Several targets can only be added, or
+// be demoted if they are not managers. Other changes that are allowed one by one could together leave no owner.
 func authorizePuts(
 	ctx context.Context, tx *txn.Tx, ch *Channel, list []PutUser, standings []standing, invitees []invitee,
 ) (v policy.Verdict, err error) {
@@ -242,7 +259,7 @@ func authorizePuts(
 		case ch.TargetRole == "":
 			ch.Members++
 			v = invitees[i].authorizeAsMember(tx.Actor)
-		case len(list) > 1:
+		case len(list) > 1 && (ch.TargetRole.Manages() || !p.demotes(ch)):
 			v = policy.Invalid("changing a member's role requires an event with one p tag")
 		}
 		if err == nil && v.Accepted() && p.shiftsControl(ch, tx.Actor) {
@@ -307,7 +324,7 @@ func join(ctx context.Context, tx *txn.Tx, j *Join) (policy.Verdict, error) {
 	if v := j.Authorize(ch, valid); !v.Accepted() {
 		return v, nil
 	}
-	m := ch.targetAs(RoleMember)
+	m := ch.targetAs(ch.JoinRole())
 	if err := Set(ctx, tx, ch, "", m); err != nil {
 		return policy.Verdict{}, err
 	}

@@ -105,7 +105,7 @@ var roleDescriptions = []struct {
 	{RoleOwner, "Runs the channel, appoints its owners and may delete it."},
 	{RoleAdmin, "Changes the channel, its members and their roles, and removes messages."},
 	{RoleMember, "Reads and writes."},
-	{RoleGuest, "Reads and writes, and is marked as a guest."},
+	{RoleGuest, "Only reads. Also reacts in an announcement channel."},
 	{RoleBot, "Reads and writes, and is marked as a bot."},
 }
 
@@ -155,7 +155,7 @@ func emitSnapshotNow(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapsho
 	if parts&membersPart == 0 {
 		return nil
 	}
-	emitMembers(tx, ch, list)
+	emitMembers(tx, ch, list, parts)
 	state := recordListArgs{Community: tx.Community, ChannelID: ch.ID, Length: len(list)}
 	if len(list) == MaxMembersListed {
 		state.Last = list[len(list)-1].position
@@ -203,7 +203,7 @@ func (ch *Channel) metadata(participants []member) txn.Draft {
 	} else {
 		d.Tags = append(d.Tags, nostr.Tag{"public"})
 	}
-	if ch.Private || ch.Restricted {
+	if ch.Private || ch.Restricted || ch.Announcement {
 		d.Tags = append(d.Tags, nostr.Tag{"restricted"})
 	}
 	if ch.Private || ch.Closed {
@@ -219,6 +219,12 @@ func (ch *Channel) metadata(participants []member) txn.Draft {
 	}
 	d.Tags = append(d.Tags, ch.identityTags()...)
 	d.Tags = append(d.Tags, nostr.Tag{"created_at", strconv.FormatInt(ch.CreatedAt.Unix(), 10)})
+	if ch.Type != Direct {
+		d.Tags = append(d.Tags, nostr.Tag{"join_role", string(ch.JoinRole())})
+	}
+	if ch.Default && ch.canBeDefault() {
+		d.Tags = append(d.Tags, nostr.Tag{"auto_join"})
+	}
 	optional("topic", ch.Topic)
 	optional("purpose", ch.Purpose)
 	if ch.Archived {
@@ -236,8 +242,8 @@ func (ch *Channel) metadata(participants []member) txn.Draft {
 	return d
 }
 
-// emitMembers emits the admin list, the member list and, once per channel, the role descriptions.
-func emitMembers(tx *txn.Tx, ch *Channel, list []member) {
+// emitMembers emits the admin list, the member list and the role descriptions. Only a whole snapshot replaces those.
+func emitMembers(tx *txn.Tx, ch *Channel, list []member, parts snapshotParts) {
 	admins := txn.Draft{Kind: nostr.KindChannelAdmins, Channel: ch.H, Tags: ch.listTags()}
 	all := txn.Draft{Kind: nostr.KindChannelMembers, Channel: ch.H, Tags: ch.listTags()}
 	for i, m := range list {
@@ -248,7 +254,8 @@ func emitMembers(tx *txn.Tx, ch *Channel, list []member) {
 	}
 	tx.Emit(admins)
 	tx.Emit(all)
-	roles := txn.Draft{Kind: nostr.KindChannelRoles, Channel: ch.H, Once: true, Tags: nostr.Tags{{"d", ch.H}}}
+	roles := txn.Draft{Kind: nostr.KindChannelRoles, Channel: ch.H, Tags: nostr.Tags{{"d", ch.H}}}
+	roles.Once = parts != allParts
 	for _, r := range roleDescriptions {
 		roles.Tags = append(roles.Tags, nostr.Tag{"role", string(r.role), r.description})
 	}

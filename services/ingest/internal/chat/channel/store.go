@@ -6,6 +6,8 @@
 package channel
 
 import (
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 )
@@ -22,7 +24,7 @@ func New(db *events.Store, quota Quota) *Store { return &Store{db: db, quota: qu
 // Register adds the channel commands to r.
 func (s *Store) Register(r *command.Registry) {
 	r.Register(s.createHandler())
-	r.Register(editHandler)
+	r.Register(editHandler(r))
 	r.Register(deleteHandler)
 	r.Register(putUserHandler)
 	r.Register(removeUserHandler)
@@ -31,5 +33,7 @@ func (s *Store) Register(r *command.Registry) {
 	r.Register(createInviteHandler)
 	r.Register(deleteEventHandler)
 	r.Register(pinsHandler)
+	r.Register(pinHandler(nostr.KindPinMessage, audit.EventPinned, pinMessage))
+	r.Register(pinHandler(nostr.KindUnpinMessage, audit.EventUnpinned, unpinMessage))
 	r.OnVanish(removeAgentsOnVanish)
 }

@@ -309,7 +309,7 @@ func (p *page) join(ctx context.Context) (more bool, err error) {
 	members := make([]channel.Member, len(grants))
 	for i, g := range grants {
 		members[i] = channel.Member{
-			Key: g.PubKey, Role: channel.RoleMember, Group: g.Handle, Actor: hex.EncodeToString(g.Actor),
+			Key: g.PubKey, Role: p.ch.JoinRole(), Group: g.Handle, Actor: hex.EncodeToString(g.Actor),
 		}
 	}
 	p.joined, err = channel.Add(ctx, tx, p.ch, "group", members...)

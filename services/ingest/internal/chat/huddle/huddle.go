@@ -108,19 +108,17 @@ func responsible(key string) string {
 
 // posts is true if the key has access to community @community and can post in its channel p.
 func posts(key string) string {
-	return `(` + access.Admitted("@community", key) + ` AND ` + access.SeesChannel("@community", "p", key) +
-		` AND (NOT p.restricted OR ` + access.InChannel("@community", "p.id", key) + `))`
+	return `(` + access.Admitted("@community", key) + ` AND ` + access.Posts("@community", "p", key) + `)`
 }
 
 // entitled is true if the key may take part in huddle r of parent channel p: it can post in p, or it
-// is a bot that someone who can has added to the backing channel. A guest of p cannot add members to
-// p, and so cannot bring a bot either.
+// is a bot that someone who can has added to the backing channel. That does not let a guest of p in.
 func entitled(key string) string {
 	return `(` + posts(key) + ` OR ` + access.Admitted("@community", key) + ` AND EXISTS (
         SELECT FROM ingest.channel_members bot
         WHERE bot.community_id = @community AND bot.channel_id = r.channel_id AND bot.pubkey = ` + key + `
-            AND bot.role = 'bot' AND ` + posts("bot.added_by") + `
-            AND ` + access.StoredChannelRole("@community", "p.id", "bot.added_by") + ` <> 'guest'))`
+            AND bot.role = 'bot' AND ` + posts("bot.added_by") + `)
+        AND ` + access.StoredChannelRole("@community", "p.id", key) + ` <> 'guest')`
 }
 
 // speaks is like entitled, but is false during a timeout.
@@ -180,6 +178,8 @@ func start(ctx context.Context, tx *txn.Tx, h string) (policy.Verdict, error) {
 	switch {
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("count huddles: %w", err)
+	case !row.CanPost && parent.ActorRole == channel.RoleGuest:
+		return policy.ReadOnly, nil
 	case !row.CanPost:
 		return policy.NotChannelMember, nil
 	case parent.Archived:

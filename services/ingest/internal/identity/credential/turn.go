@@ -46,7 +46,7 @@ CROSS JOIN LATERAL (
     WHERE community_id = ` + community + ` AND pubkey = ` + agent + ` OFFSET 0) AS joined
 CROSS JOIN ingest.channels_by_id(` + community + `, joined.channel_id) AS other
 WHERE own.community_id = ` + community + ` AND own.id = ` + thread + `
-    AND ` + access.InChannel(community, "own.id", agent) + `
+    AND ` + access.PostingMember(community, "own.id", agent) + `
     AND (other.id = own.id OR other.visibility = 'open' AND NOT EXISTS (
         SELECT FROM guests WHERE NOT ` + access.InChannel(community, "other.id", "guests.pubkey") + `))
 ORDER BY other.id <> own.id, other.id`
@@ -54,11 +54,11 @@ ORDER BY other.id <> own.id, other.id`
 
 // MayAsk returns a SQL condition that is true if agent, the alias of a row of ingest.hosted_agents, may work for the
 // key asker in the channel with the given surrogate key. A person who has left the channel no longer limits what the
-// turn reads, but could return for the reply.
+// turn reads, but could return for the reply. One who may no longer post there must not post through the agent.
 func MayAsk(community, agent, channel, asker string) string {
 	return `(` + access.MayPrompt(community, agent, asker) + ` AND NOT EXISTS (
         SELECT FROM ingest.channels_by_id(` + community + `, ` + channel + `) AS asked_in
-        WHERE NOT ` + access.SeesChannel(community, "asked_in", asker) + `))`
+        WHERE NOT ` + access.Posts(community, "asked_in", asker) + `))`
 }
 
 // KeepsAsker returns a SQL condition that is true if [MayAsk] still holds for turn, the alias of a row of

@@ -67,7 +67,7 @@ func newState() policy.State {
 		Channels:        map[policy.ChannelKey]policy.Channel{},
 		Members:         map[policy.MemberKey]bool{},
 		Guests:          map[policy.MemberKey]bool{},
-		ChannelMembers:  map[policy.ChannelMemberKey]bool{},
+		ChannelRoles:    map[policy.ChannelMemberKey]string{},
 		Hosts:           map[string]tenant.ID{},
 		DisallowedKinds: map[policy.KindKey]bool{},
 		Lapsed:          map[policy.MemberKey]bool{},

@@ -60,7 +60,8 @@ SELECT q.n, `+communityColumns+`,
     ch.type IS NOT DISTINCT FROM '`+access.SystemType+`' AS system,
     ch.participants IS NOT NULL AND EXISTS (SELECT FROM ingest.channel_members m
         WHERE m.community_id + 0 = c.id AND m.channel_id + 0 = ch.id AND num_nulls(m.hidden_at) = 0 OFFSET 0) AS hidden,
-    ch.id IS NOT NULL AND `+access.InChannel("c.id", "ch.id", "q.pubkey")+` AS in_channel
+    coalesce(ch.announcement, false) AS announcement,
+    CASE WHEN ch.id IS NULL THEN '' ELSE `+access.StoredChannelRole("c.id", "ch.id", "q.pubkey")+` END AS channel_role
 FROM unnest(@communities::bigint[], @channels::text[], @pubkeys::bytea[], @kinds::integer[])
     WITH ORDINALITY AS q (community_id, h, pubkey, kind, n)
 CROSS JOIN ingest.communities_by_id(q.community_id) AS c
@@ -123,10 +124,11 @@ type permissionRow struct {
 	Owner                    []byte
 	ValidUntil               int64 // when an attestation or lease ends, in Unix microseconds, or 0
 
-	ChannelID                                                         int64 // 0 if the channel does not exist
-	ChannelACLVersion                                                 uint64
-	Private, Restricted, ChannelArchived, PreviousRequired, InChannel bool
-	System, Hidden                                                    bool
+	ChannelID                                                            int64 // 0 if the channel does not exist
+	ChannelACLVersion                                                    uint64
+	Private, Restricted, ChannelArchived, PreviousRequired, Announcement bool
+	ChannelRole                                                          string
+	System, Hidden                                                       bool
 }
 
 // apply adds the permission of key, which is one of ve's permissionKeys, to st.
@@ -163,10 +165,10 @@ func (r *permissionRow) apply(key permissionKey, ve *policy.ValidatedEvent, st *
 	}
 	st.Channels[key.ChannelKey] = policy.Channel{
 		ID: r.ChannelID, Private: r.Private, Restricted: r.Restricted, Archived: r.ChannelArchived,
-		PreviousRequired: r.PreviousRequired, ACLVersion: r.ChannelACLVersion, System: r.System, MaybeHidden: r.Hidden,
+		Announcement: r.Announcement, PreviousRequired: r.PreviousRequired, ACLVersion: r.ChannelACLVersion, System: r.System, MaybeHidden: r.Hidden,
 	}
-	if r.InChannel {
-		st.ChannelMembers[key.ChannelMemberKey] = true
+	if r.ChannelRole != "" {
+		st.ChannelRoles[key.ChannelMemberKey] = r.ChannelRole
 	}
 }
 

@@ -17,7 +17,8 @@ var channelColumns = `
     coalesce(c.visibility = 'private', false) AS private, coalesce(c.restricted, false) AS restricted,
     c.archived_at IS NOT NULL AS archived, coalesce(c.previous_required, false) AS previous_required,
     c.type IS NOT DISTINCT FROM '` + access.SystemType + `' AS system, c.participants IS NOT NULL AS direct,
-    ` + access.InChannel("q.community_id", "c.id", "q.writer") + ` AS member`
+    coalesce(c.announcement, false) AS announcement,
+    ` + access.StoredChannelRole("q.community_id", "c.id", "q.writer") + ` AS role`
 
 type readTargetsArgs struct {
 	Communities []tenant.ID
@@ -147,11 +148,12 @@ func (r *targetRow) apply(ve *policy.ValidatedEvent, id nostr.ID, st *policy.Sta
 
 // channelRow describes the channel of a target or a subject. H is empty if it has none.
 type channelRow struct {
-	H                                                       string
-	ChannelID                                               int64
-	ACLVersion                                              uint64
-	Private, Restricted, Archived, PreviousRequired, Member bool
-	System, Direct                                          bool
+	H                                                             string
+	ChannelID                                                     int64
+	ACLVersion                                                    uint64
+	Private, Restricted, Archived, PreviousRequired, Announcement bool
+	Role                                                          string
+	System, Direct                                                bool
 }
 
 // inherit adds what Authorize needs to store ve in the channel.
@@ -162,9 +164,9 @@ func (r *channelRow) inherit(ve *policy.ValidatedEvent, st *policy.State) {
 	key := policy.ChannelKey{Community: ve.Community, H: r.H}
 	st.Channels[key] = policy.Channel{
 		ID: r.ChannelID, Private: r.Private, Restricted: r.Restricted, Archived: r.Archived,
-		PreviousRequired: r.PreviousRequired, ACLVersion: r.ACLVersion, System: r.System, MaybeHidden: r.Direct,
+		Announcement: r.Announcement, PreviousRequired: r.PreviousRequired, ACLVersion: r.ACLVersion, System: r.System, MaybeHidden: r.Direct,
 	}
-	if r.Member {
-		st.ChannelMembers[policy.ChannelMemberKey{ChannelKey: key, PubKey: ve.Event.PubKey}] = true
+	if r.Role != "" {
+		st.ChannelRoles[policy.ChannelMemberKey{ChannelKey: key, PubKey: ve.Event.PubKey}] = r.Role
 	}
 }

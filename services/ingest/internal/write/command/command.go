@@ -61,6 +61,8 @@ type Registry struct {
 	// Unhide, if set, runs when author posts a message in the conversation with the given database key. It may emit
 	// lists of hidden conversations.
 	Unhide func(ctx context.Context, tx *txn.Tx, channel int64, author nostr.PubKey) error
+	// SetDefaultChannels changes that setting for a moderator whose change has been checked, and audits it.
+	SetDefaultChannels func(ctx context.Context, tx *txn.Tx, ids []string) error
 
 	handlers  map[nostr.Kind]handler
 	onVanish  []func(context.Context, *txn.Tx) error

@@ -101,6 +101,9 @@ func (t *transaction) setHidden(ctx context.Context, tx *txn.Tx, ev *nostr.Event
 	}
 	b := &pgx.Batch{}
 	queueExpireDependents(b, []storedEvent{st}) // those beyond the statement's limit
+	if hidden {
+		queuePinsDue(b, st)
+	}
 	switch {
 	case ev.Kind == nostr.KindMessageEdit && st.target != nil:
 		sqlReindex(tx.Community, *st.target).Queue(b)

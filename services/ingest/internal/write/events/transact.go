@@ -180,7 +180,10 @@ func (t *transaction) applyEffects(ctx context.Context, tx *txn.Tx, traceparent 
 		if err := t.detachReplies(ctx, tx.Conn, list, 1); err != nil {
 			return err
 		}
-		if err := erase(ctx, tx.Conn, list); err != nil {
+		b := &pgx.Batch{}
+		queueErase(b, list, true)
+		queuePinsDue(b, list...)
+		if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 			return fmt.Errorf("erase event: %w", err)
 		}
 	}

@@ -105,6 +105,7 @@ func (t *transaction) queueEffects(b *pgx.Batch, e *entry) {
 	case e.Deletion != nil:
 		queueErase(b, slices.DeleteFunc(slices.Clone(e.erase), func(st storedEvent) bool { return st.hidden }), true)
 		queueTombstones(b, e)
+		queuePinsDue(b, e.erase...)
 		t.auditDeletion(e)
 		if e.Import != nil {
 			e.withholdImported()

@@ -43,8 +43,8 @@ type State struct {
 	Guests map[MemberKey]bool
 	// Owners maps agents to their attested owners (NIP-OA).
 	Owners map[MemberKey]nostr.PubKey
-	// ChannelMembers holds the writers who are members of their event's channel.
-	ChannelMembers map[ChannelMemberKey]bool
+	// ChannelRoles holds the roles of the writers who are members of their event's channel.
+	ChannelRoles map[ChannelMemberKey]string
 	// Deleted holds the events that a tombstone covers.
 	Deleted map[EventKey]bool
 	// BannedEvents holds the events that a moderator has banned.
@@ -109,6 +109,8 @@ type Channel struct {
 	Private bool
 	// Restricted allows only members to write (NIP-29).
 	Restricted bool
+	// Announcement makes those who join guests.
+	Announcement bool
 	// Archived allows only the writes that remove content or access.
 	Archived bool
 	// PreviousRequired requires messages to reference earlier events (NIP-29).
@@ -329,15 +331,24 @@ func authorizeChannel(ve *ValidatedEvent, st *State) Verdict {
 	case ve.Deletion != nil: // also in archived channels, and by former members
 	case st.Channels[ve.ChannelKey()].Archived:
 		return ChannelArchived
-	case st.IsReadOnly(ve):
+	case st.Channels[ve.ChannelKey()].Restricted && !isChannelMember(ve, st):
 		return NotChannelMember
+	case st.IsReadOnly(ve):
+		return ReadOnly
 	}
 	return checkPreviousTags(ve, st)
 }
 
-// IsReadOnly reports whether ve's channel is restricted and none of ve's writers is a member.
+// IsReadOnly reports whether none of ve's writers may write its kind in its channel.
 func (st *State) IsReadOnly(ve *ValidatedEvent) bool {
-	return st.Channels[ve.ChannelKey()].Restricted && !isChannelMember(ve, st)
+	ch := st.Channels[ve.ChannelKey()]
+	return !slices.ContainsFunc(ve.Writers(), func(p nostr.PubKey) bool {
+		seat := access.Seat{
+			Role: st.ChannelRoles[ChannelMemberKey{ve.ChannelKey(), p}], Restricted: ch.Restricted,
+			Announcement: ch.Announcement,
+		}
+		return seat.Posts() || ve.Event.Kind == nostr.KindReaction && seat.Reacts()
+	})
 }
 
 // SeesChannel reports whether ve's channel exists and is visible to its writers.
@@ -349,7 +360,7 @@ func (st *State) SeesChannel(ve *ValidatedEvent) bool {
 
 func isChannelMember(ve *ValidatedEvent, st *State) bool {
 	return slices.ContainsFunc(ve.Writers(), func(p nostr.PubKey) bool {
-		return st.ChannelMembers[ChannelMemberKey{ve.ChannelKey(), p}]
+		return st.ChannelRoles[ChannelMemberKey{ve.ChannelKey(), p}] != ""
 	})
 }
 

@@ -73,7 +73,7 @@ func checkSupported(ev *nostr.Event, commands CommandParser) Verdict {
 var singleTags = []string{
 	"h", "role", "name", "about", "picture", "banner", "topic", "purpose", "visibility", "channel_type", "ttl",
 	"archived", "previous_required", "code", "claim", "expiration", "icon", "report", "status", "action",
-	"d", "expected-revision", "rotate-secrets", "outgoing_webhooks",
+	"join_role", "auto_join", "d", "expected-revision", "rotate-secrets", "outgoing_webhooks",
 }
 
 // parseCommand sets ve.Command if the event is a command.

@@ -32,7 +32,7 @@ func (ve *ValidatedEvent) CheckStrict(stored bool) Verdict {
 // must not let them speak in a channel, where agents and workflows act on the author's word.
 func authorizeStrict(ve *ValidatedEvent, st *State, community Community) Verdict {
 	ch, exists := st.Channels[ve.ChannelKey()]
-	unrestricted := ve.Channel == "" || exists && !ch.Private && !ch.Restricted && !ve.Forwarded
+	unrestricted := ve.Channel == "" || exists && !ch.Private && !ch.Restricted && !ch.Announcement && !ve.Forwarded
 	if community.Public && unrestricted && ve.Command == nil && ve.AgentLink == nil {
 		return Verdict{}
 	}

@@ -148,7 +148,7 @@ func (ve *ValidatedEvent) subjectChannel(st *State) (string, Verdict) {
 func (ve *ValidatedEvent) authorReads(h string, st *State) bool {
 	key := ChannelKey{ve.Community, h}
 	channel := access.Channel{
-		Private: st.Channels[key].Private, Member: st.ChannelMembers[ChannelMemberKey{key, ve.Actor()}],
+		Private: st.Channels[key].Private, Member: st.ChannelRoles[ChannelMemberKey{key, ve.Actor()}] != "",
 	}
 	return ve.Import != nil || st.user(ve.Community, ve.Actor()).Sees(channel)
 }

@@ -66,6 +66,8 @@ var (
 	ReactionExists = reject(fault.Exists, "reaction already exists").WithCode(errcode.ReactionExists)
 	// NotChannelMember rejects a write to a missing or hidden channel without revealing which it is.
 	NotChannelMember = Restricted("not a channel member").WithCode(errcode.ChannelMembershipRequired)
+	// ReadOnly rejects a write by someone who only reads the channel.
+	ReadOnly = Restricted("only members can post in this channel; you can read it").WithCode(errcode.ChannelReadOnly)
 	// ChannelArchived rejects a write to an archived channel.
 	ChannelArchived = Invalid("channel is archived").WithCode(errcode.ChannelArchived)
 	// NotForGuests rejects an action that reaches beyond a guest's channels.
