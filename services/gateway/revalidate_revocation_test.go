@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -21,6 +22,29 @@ import (
 
 func keyRevocation(key nostr.PubKey) *busv1.Revocation {
 	return &busv1.Revocation{Target: &busv1.Revocation_Pubkey{Pubkey: key[:]}, AclVersion: 7}
+}
+
+// Fanout can end a subscription before the gateway hears why, and the community may have changed since the
+// client connected.
+func TestLostAccess_NamesItsCause(t *testing.T) {
+	t.Parallel()
+	for closed, want := range map[bool]string{
+		false: "blocked: you are banned from this community", true: "restricted: not a relay member",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			gw := gatewaytest.New(t)
+			bob := gw.Login(gatewaytest.OpenHost, "bob")
+			bob.Send(`["REQ","s",{"#h":["lobby"]}]`)
+			bob.Expect(wire.LabelEOSE)
+			_, subscription := gw.NextSubscribe()
+			gw.Search.WithLock(func() {
+				gw.Search.Allow = func([]byte) bool { return false }
+				gw.Search.NowClosed = closed
+			})
+			gw.Fanouts[0].Link(t).SendLost(fault.Restricted, subscription.GetHandle())
+			require.Equal(t, want, bob.Expect(wire.LabelClosed).Message)
+		})
+	}
 }
 
 func TestRevocation_DisconnectsBannedKey(t *testing.T) {

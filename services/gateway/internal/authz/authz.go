@@ -24,7 +24,9 @@ import (
 // Errors for keys without access. Clients match these messages.
 var (
 	ErrBanned = fault.New(fault.Blocked, "you are banned from this community").WithCode(errcode.Banned)
-	ErrLapsed = fault.New(fault.Blocked, "sign in with your company account to continue").
+	// ErrAccessLost is the error for a loss of access whose cause is unknown.
+	ErrAccessLost = fault.New(fault.Restricted, "you no longer have access to this community")
+	ErrLapsed     = fault.New(fault.Blocked, "sign in with your company account to continue").
 			WithCode(errcode.SignInRequired)
 	ErrNotMember = fault.New(fault.Restricted, "not a relay member").WithCode(errcode.MembershipRequired)
 )
@@ -49,14 +51,6 @@ type Community struct {
 // join request.
 func (c *Community) MayRequestJoin(err error) bool {
 	return c.Closed && fault.ReasonOf(err) == fault.Restricted
-}
-
-// AccessError returns the error for a key that has lost access when the exact cause is unknown.
-func (c *Community) AccessError() error {
-	if c.Closed {
-		return ErrNotMember
-	}
-	return ErrBanned
 }
 
 // maxConcurrentChecks keeps a reconnect storm from overloading search, which also serves the access
@@ -132,6 +126,18 @@ func (a *Authorizer) Authorize(
 		return owner, nil
 	}
 	return owner, err
+}
+
+// Denial returns why keys have lost their access to c, or ErrAccessLost if that cannot be determined. c may
+// date from before the loss, so it does not tell a ban from a community that has been closed.
+func (a *Authorizer) Denial(ctx context.Context, c Community, keys [][]byte) error {
+	for _, key := range keys {
+		_, err := a.checkAccess(ctx, c, nostr.PubKey(key), a.Revocations.Version(c.ID))
+		if reason := fault.ReasonOf(err); reason == fault.Blocked || reason == fault.Restricted {
+			return err
+		}
+	}
+	return ErrAccessLost
 }
 
 // checkAccess queries search, requiring a community ACL version of at least minVersion. It returns the

@@ -33,9 +33,11 @@ type Search struct {
 	HLL           []byte // returned with every count
 	MinACLVersion uint64 // from the last CheckAccess request
 	Allow         func(pubkey []byte) bool
-	BeforeCheck   func() // runs before CheckAccess decides; may block
-	AfterCheck    func() // runs after CheckAccess decides, before it responds; may block
-	AfterResolve  func() // runs before ResolveCommunity responds; may block
+	// NowClosed makes CheckAccess answer as if OpenCommunity had been closed.
+	NowClosed    bool
+	BeforeCheck  func() // runs before CheckAccess decides; may block
+	AfterCheck   func() // runs after CheckAccess decides, before it responds; may block
+	AfterResolve func() // runs before ResolveCommunity responds; may block
 	// StaleHosts simulates a lagging replica. Its entries override Hosts unless the request requires a
 	// newer ACL version.
 	StaleHosts map[string]*searchv1.ResolveCommunityResponse
@@ -140,7 +142,7 @@ func (s *Search) CheckAccess(
 			allowed = s.Allow(k)
 		}
 		resp.Allowed = append(resp.Allowed, allowed)
-		if !allowed && req.GetCommunity() == OpenCommunity { // only a ban denies access to an open community
+		if !allowed && req.GetCommunity() == OpenCommunity && !s.NowClosed { // only a ban denies access to an open community
 			resp.Banned = append(resp.Banned, k)
 		}
 		if owner, ok := s.Owners[string(k)]; ok {

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
@@ -243,7 +245,7 @@ func (s *Socket) handleCount(f *wire.Frame, start time.Time) {
 		s.mu.Lock()
 		s.pendingCounts--
 		if err == nil && s.closing {
-			err = s.community.AccessError() // access was revoked while counting
+			err = cmp.Or[error](s.revoked, authz.ErrAccessLost) // access was revoked while counting
 		}
 		s.mu.Unlock()
 		if err != nil {

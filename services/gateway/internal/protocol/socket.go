@@ -57,7 +57,9 @@ type Socket struct {
 	syncBytes       int                        // see maxSyncBytes
 	roundBytes      int
 	pendingCounts   int
-	closing         bool // the connection has closed or its access was revoked
+	closing         bool            // the connection has closed or its access was revoked
+	revoked         error           // the argument of Revoke
+	denied          []*subscription // have lost access, and await CLOSED until the cause is known
 }
 
 // Start sends the AUTH challenge and starts serving c. join registers the socket; if it returns
@@ -153,6 +155,7 @@ func (s *Socket) Revoke(err error) {
 		return
 	}
 	s.deactivateLocked()
+	s.revoked = err
 	for id, sub := range s.subs {
 		sub.end()
 		s.sendClosed(id, err)

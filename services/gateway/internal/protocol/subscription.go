@@ -150,7 +150,8 @@ func (sub *subscription) Lost(reason fault.Reason) {
 	case reason == fault.Blocked:
 		err = fault.New(fault.Restricted, "channel access revoked").WithCode(errcode.ChannelAccessRevoked)
 	case reason == fault.Restricted:
-		err = sub.s.community.AccessError()
+		sub.s.failDenied(sub)
+		return
 	case reason == fault.NotFound && sub.resume != nil:
 		err = cursor.ErrExpired
 		sub.s.srv.Metrics.Lagged(sub.s.ctx, metrics.OutcomePositionLost)
@@ -160,6 +161,28 @@ func (sub *subscription) Lost(reason fault.Reason) {
 		sub.s.srv.Metrics.Lagged(sub.s.ctx, metrics.OutcomePositionLost)
 	}
 	sub.fail(err)
+}
+
+// failDenied ends a subscription that has lost access to the community. Fanout does not say why, so one check
+// finds the cause for all such subscriptions of the socket. It does not block.
+func (s *Socket) failDenied(sub *subscription) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.denied = append(s.denied, sub)
+	if len(s.denied) > 1 {
+		return
+	}
+	go func() {
+		defer s.recoverPanic()
+		err := s.srv.Authz.Denial(s.ctx, *s.community, s.Principal().GetPubkeys())
+		s.mu.Lock()
+		denied := s.denied
+		s.denied = nil
+		s.mu.Unlock()
+		for _, sub := range denied {
+			sub.fail(err)
+		}
+	}()
 }
 
 // fail ends the subscription with CLOSED, unless it has ended already.
