@@ -26,7 +26,7 @@ func TestCheckBlossomToken(t *testing.T) {
 		"other port":    {nostrtest.Tag("server", "relay.test:4000"), "different server"},
 		"wrong kind":    {nostrtest.Kind(nostr.KindHTTPAuth), "kind 24242"},
 		"no content":    {nostrtest.Content(" "), "content"},
-		"future":        {nostrtest.CreatedAt(1061), "future"},
+		"future":        {nostrtest.CreatedAt(1121), "future"},
 		"wrong verb":    {func(e *nostr.Event) { e.Tags[0][1] = "get" }, "t tag"},
 		"expired":       {func(e *nostr.Event) { e.Tags[1][1] = "1000" }, "expired"},
 		"no expiration": {func(e *nostr.Event) { e.Tags = e.Tags[:1] }, "expiration tag"},

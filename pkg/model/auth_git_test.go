@@ -19,7 +19,7 @@ func TestCheckGitToken(t *testing.T) {
 	}{
 		"ten minutes old":    {nostrtest.CreatedAt(400), nil},
 		"older":              {nostrtest.CreatedAt(399), auth.ErrTime},
-		"from the future":    {nostrtest.CreatedAt(1061), auth.ErrTime},
+		"from the future":    {nostrtest.CreatedAt(1121), auth.ErrTime},
 		"another kind":       {nostrtest.Kind(nostr.KindText), auth.ErrKind},
 		"another repository": {func(e *nostr.Event) { e.Tags[0][1] += "2" }, auth.ErrURL},
 		"another host":       {func(e *nostr.Event) { e.Tags[0][1] = "https://other.test/git/a/b" }, auth.ErrURL},

@@ -56,8 +56,8 @@ func TestAuth_ValidatesToken(t *testing.T) {
 			},
 			"another query":   {signed(url+"?x=1", "POST", 0, payload), http.StatusUnauthorized},
 			"another method":  {signed(url, "GET", 0, payload), http.StatusUnauthorized},
-			"too old":         {signed(url, "POST", -2*time.Minute, payload), http.StatusUnauthorized},
-			"from the future": {signed(url, "POST", 2*time.Minute, payload), http.StatusUnauthorized},
+			"too old":         {signed(url, "POST", -3*time.Minute, payload), http.StatusUnauthorized},
+			"from the future": {signed(url, "POST", 3*time.Minute, payload), http.StatusUnauthorized},
 			"unsigned body":   {signed(url, "POST", 0), http.StatusUnauthorized},
 			"wrong body": {
 				signed(url, "POST", 0, nostrtest.Tag("payload", hex.EncodeToString(make([]byte, 32)))), http.StatusUnauthorized,

@@ -234,6 +234,17 @@ func TestOverload_RefusesOnlyTypingOnASocket(t *testing.T) {
 	})
 }
 
+func TestOverload_RefusesTypingOverHTTP(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		gw := gatewaytest.New(t)
+		causeOverload(gw)
+		_, v := postEvent(gw, "alice", nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindTyping)))
+		require.Equal(t, shedMessage, v.Error)
+		require.Empty(t, gw.Ingests[0].Received())
+	})
+}
+
 func TestOverload_RefusesAHeartbeatButNoChangeOfStatus(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -117,7 +117,10 @@ func parsePaging(list []*searchv1.Paging, filters []*nostr.Filter) ([]plan.Page,
 			m.GetOffset() > 0 && f.Limit != nil && int(m.GetOffset())+*f.Limit > maxPagedEvents:
 			return nil, fault.New(fault.Invalid, fmt.Sprintf("filter %d: offset plus limit exceeds %d", i, maxPagedEvents))
 		}
-		pages[i] = plan.Page{After: m.GetAfterId(), Offset: int(m.GetOffset()), Prefix: m.GetPrefix()}
+		pages[i] = plan.Page{
+			After: m.GetAfterId(), Offset: int(m.GetOffset()), Prefix: m.GetPrefix(), NewestFirst: m.GetNewestFirst(),
+			ByPrograms: m.ByPrograms,
+		}
 	}
 	return pages, nil
 }

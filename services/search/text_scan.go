@@ -99,8 +99,10 @@ func (s *Service) rankedHits(
 		if err != nil {
 			return nil, 0, err
 		}
-		for window := range slices.Chunk(found, plan.RankWindow) {
-			sortByScore(window)
+		if !page.NewestFirst {
+			for window := range slices.Chunk(found, plan.RankWindow) {
+				sortByScore(window)
+			}
 		}
 		hits = append(hits, found...)
 	}

@@ -76,6 +76,7 @@ func testAccessMatrix(t *testing.T, c *e2e.Cluster) {
 	c.Settle(t, mx.host) // a workflow run's status events would change the counts
 	mx.checkStored()
 	mx.checkModes()
+	mx.checkLookups()
 }
 
 // canRead returns the expected access, based on channel membership and the kind registry.
@@ -438,6 +439,10 @@ func (mx *accessMatrix) queryModes() []queryMode {
 		{"search_mode", `"search":"` + searchWord[:5] + `","search_mode":"prefix"`, func(e *scopedEvent) bool {
 			return kind.Of(e.Kind).Searchable
 		}},
+		{
+			"search_sort", `"search":"` + searchWord + `","search_sort":"newest","search_from":"agents"`,
+			func(e *scopedEvent) bool { return kind.Of(e.Kind).Searchable }, // the author is an agent
+		},
 		{"feed_types", `"feed_types":["activity"],"limit":100`, func(e *scopedEvent) bool {
 			return kind.Of(e.Kind).Feeds&kind.Activity != 0
 		}},

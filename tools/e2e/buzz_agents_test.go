@@ -3,7 +3,9 @@ package e2e_test
 import (
 	"encoding/json"
 	"net/http"
+	"strconv"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -16,10 +18,12 @@ import (
 func TestBuzzAgents(t *testing.T) {
 	t.Parallel()
 	runHosted(t, map[string]func(*testing.T, hosting){
-		"an agent types over HTTP":            testTypingOverHTTP,
-		"another device stops an agent":       testStopFromAnotherDevice,
-		"an owner announces agents' presence": testAgentPresence,
-		"the current edit of a message":       testEffectiveEdit,
+		"an agent types over HTTP":              testTypingOverHTTP,
+		"another device stops an agent":         testStopFromAnotherDevice,
+		"an owner announces agents' presence":   testAgentPresence,
+		"the current edit of a message":         testEffectiveEdit,
+		"a workflow does not mention its owner": testWorkflowAttribution,
+		"search options":                        testSearchOptions,
 	})
 }
 
@@ -145,4 +149,67 @@ func testEffectiveEdit(t *testing.T, h hosting) {
 	status, hidden := lookup("bob", message.ID)
 	require.Equal(t, http.StatusNotFound, status)
 	require.Equal(t, missing, hidden)
+}
+
+func testSearchOptions(t *testing.T, h hosting) {
+	t.Helper()
+	agent := h.localAgent()
+	bob := h.person("bob")
+	h.channel(bob, "room", "public")
+	now := time.Now().Unix()
+	say := func(c *e2e.Client, text string, age int64) *nostr.Event {
+		return c.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("room"), nostrtest.Content(text),
+			nostrtest.CreatedAt(now-age))
+	}
+	best := say(bob.Client, "deploy deploy deploy", 30)
+	byAgent := say(agent, "the deploy has finished, and all of its checks have passed", 20)
+	h.publish(bob, onMessage("room", "status", `action: send_message, text: "no deploy is running right now"`))
+	latest := say(bob.Client, "what is the status of the deploy that we talked about earlier today?", 10)
+	h.cluster.Settle(t, h.host)
+	search := func(options string) []*nostr.Event {
+		return h.query("carol", `{"kinds":[9],"search":"deploy",`+options+`}`)
+	}
+
+	require.Equal(t, []*nostr.Event{best, latest}, search(`"search_from":"people"`))
+	require.Equal(t, []*nostr.Event{latest, best}, search(`"search_from":"people","search_sort":"newest"`))
+	programs := search(`"search_from":"agents","search_sort":"newest"`)
+	require.Len(t, programs, 2)
+	require.Equal(t, "no deploy is running right now", programs[0].Content)
+	require.Equal(t, byAgent, programs[1])
+	for page, want := range []*nostr.Event{programs[0], latest, byAgent, best} {
+		require.Equal(t, []*nostr.Event{want}, search(`"search_sort":"newest","limit":1,"page":`+strconv.Itoa(page+1)))
+	}
+	for _, filter := range []string{
+		`"search":"deploy","search_from":"bots"`, `"search":"deploy","search_sort":"oldest"`,
+		`"search_from":"people"`, `"#h":["room"],"top_level":true,"search_sort":"newest"`,
+		`"search":"deploy","search_has":["link"]`,
+	} {
+		status, body := h.post("carol", "/query", "[{"+filter+"}]")
+		require.Equal(t, http.StatusBadRequest, status, "%s: %s", filter, body)
+	}
+}
+
+func testWorkflowAttribution(t *testing.T, h hosting) {
+	t.Helper()
+	bob := h.person("bob")
+	h.channel(bob, "room", "public")
+	mentions := kindAddressedTo(nostr.KindChat, "bob")
+	inRoom := mentions
+	inRoom.Tags = append(inChannel("room").Tags, mentions.Tags...)
+	live := bob.Subscribe(inRoom)
+	h.publish(bob, onMessage("room", "ping", `action: send_message, text: "pong"`))
+	in := nostrtest.Channel("room")
+	bob.MustPublish(nostrtest.Kind(nostr.KindChat), in, nostrtest.Content("ping"))
+	h.cluster.Settle(t, h.host)
+	pong := h.query("bob", `{"kinds":[9],"search":"pong"}`)
+	require.Len(t, pong, 1)
+	require.Equal(t, nostr.Tag{"p", nostrtest.PubKey("bob").String(), "", "owner"}, pong[0].Tags[0])
+
+	// A message that also mentions its owner has a second, plain tag.
+	both := h.person("carol").MustPublish(nostrtest.Kind(nostr.KindChat), in, nostrtest.Tag(pong[0].Tags[0]...),
+		nostrtest.Tag("buzz:workflow", "true"), pTag("bob"))
+	require.Equal(t, both, live.Next())
+	require.Equal(t, []*nostr.Event{both}, bob.Query(mentions))
+	require.Equal(t, []*nostr.Event{both}, bob.Query(inRoom))
+	require.Len(t, bob.Query(kindAddressedTo(nostr.KindChannelAdmins, "bob")), 1, "a role is no attribution")
 }

@@ -201,7 +201,7 @@ func (x *Index[V]) lookup(e *nostr.Event) []*posting[V] {
 	if x.dims[dimTag] > 0 {
 		for _, t := range e.Tags {
 			code, ok := nostr.TagCode(t.Key())
-			if !ok || len(t) < 2 || x.tags[code] == 0 {
+			if !ok || len(t) < 2 || x.tags[code] == 0 || e.Tags.IsAttribution(t) {
 				continue
 			}
 			x.hit(x.postings[key{dim: dimTag, tag: code, kind: kind, value: t[1]}])

@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
+	"github.com/apiary-relay/apiary/services/gateway/internal/overload"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
@@ -86,6 +87,8 @@ func (a *API) admitEvent(
 		return owner, err
 	case kind.Of(ev.Kind).Sender == kind.WebSocketOnly:
 		return owner, fault.New(fault.Invalid, fmt.Sprintf("kind %d is only accepted via WebSocket", ev.Kind))
+	case ev.Kind == nostr.KindTyping && a.Overload.Sheds(overload.Typing):
+		return owner, overload.ErrShed
 	case !owner.IsZero() && isOwn:
 		agent := ratelimit.Agent{Community: req.community.ID, Key: req.PubKey, Owner: owner}
 		return owner, req.client.CheckAgentEvent(agent, ev.Kind, time.Now())

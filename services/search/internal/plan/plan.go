@@ -78,6 +78,10 @@ type Page struct {
 	TopLevel bool
 	// Prefix matches the last word of the search query as a prefix.
 	Prefix bool
+	// NewestFirst orders the matches of a search by time instead of by score.
+	NewestFirst bool
+	// ByPrograms, if set, limits a search to the events of programs if it is true, and of people if it is false.
+	ByPrograms *bool
 	// RankedAt is the time from which recency is scored, in Unix seconds. It defaults to the reader's.
 	RankedAt int64
 

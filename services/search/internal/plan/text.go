@@ -62,6 +62,7 @@ func (a arguments) addText(f *nostr.Filter, r access.Reader, page *Page) bool {
 	a["since"] = max(a["since"].(int64), q.Since)
 	a["until"] = min(a["until"].(int64), q.Until)
 	a["rankedat"] = cmp.Or(page.RankedAt, r.Now)
+	a["programs"] = page.ByPrograms
 	a["cost"] = page.step.Cost
 	a["segments"] = page.step.Segments
 
@@ -163,6 +164,7 @@ alternatives AS MATERIALIZED (
     ) AS k` + lookupBySeq + `{checks}
     WHERE ` + access.ReaderAdmitted + ` AND ` + access.UnexpiredEvent + ` AND ` + idMatches + `
         AND ` + authorMatches + ` AND ` + isCurrent + ` AND ` + afterCursor + `
+        AND (@programs::boolean IS NULL OR @programs = ` + byProgram + `)
     LIMIT @limit
 )
 (SELECT created_at, id, edit_id, size, ` + score + `, NULL::bigint, NULL::bigint
@@ -172,6 +174,11 @@ SELECT (SELECT (s.high + 1) >> 30 FROM search.documents d
         WHERE d.community_id = @community AND d.ord BETWEEN @low AND s.high ORDER BY d.ord DESC LIMIT 1),
     NULL, NULL, 0, 0, s.cost, s.n
 FROM (SELECT * FROM segments ORDER BY n DESC LIMIT 1) AS s WHERE (SELECT count(*) FROM matches) < @limit`
+
+// byProgram is true if event e is from an agent, a bot or the relay, which signs for workflows and webhooks.
+var byProgram = `(` + access.OwnerOf("@community", "e.pubkey") + ` IS NOT NULL
+            OR ` + access.Bot("@community", "e.pubkey") + `
+            OR EXISTS (SELECT FROM ingest.relay_keys k WHERE k.pubkey = e.pubkey OFFSET 0))`
 
 // isCurrent is false if event e is an earlier version of a canvas. Every version is indexed, because deleting
 // one makes the previous one current.
