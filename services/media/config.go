@@ -18,7 +18,7 @@ import (
 type Config struct {
 	server.Config `embed:""`
 
-	KeyQuota       int64           `help:"Maximum total size of the files that one person and their agents have uploaded to a community. 0 disables the limit." default:"5GiB" type:"size" min:"0" advanced:""`
+	KeyQuota       int64           `help:"Maximum total size of the files that one person and their agents have uploaded to a community. What they have pushed to its Git repositories has a separate allowance of the same size. 0 disables the limit." default:"5GiB" type:"size" min:"0" advanced:""`
 	CommunityQuota int64           `help:"Default quota for the total size of a community's files. 0 disables the limit." default:"100GiB" type:"size" min:"0"`
 	SpoolSize      int64           `help:"Maximum disk space for uploads in progress, in the data directory of each replica." default:"10GiB" type:"size" advanced:""`
 	S3             objstore.Config `embed:"" prefix:"s3."`

@@ -208,6 +208,7 @@ var tables = []Table{
 	{Name: "media.repositories", NoPurge: byService},
 	{Name: "media.packs", NoPurge: withParent},
 	{Name: "media.dropped_commits", NoPurge: withParent},
+	{Name: "media.pushed_bytes", NoPurge: withParent},
 	{Name: "media.garbage", Key: noKey, NoBackup: ofStore, NoPurge: byCollector},
 	{Name: "media.waiting_objects", NoBackup: ofStore, NoPurge: byCollector},
 	{Name: "media.waiting_usage", NoBackup: ofStore, NoPurge: byCollector},

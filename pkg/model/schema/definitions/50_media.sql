@@ -301,7 +301,21 @@ $$;
 REVOKE ALL ON FUNCTION media.erase_repository FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION media.erase_repository TO apiary_ingest;
 
--- Keeps the community's usage, and queues the object of a deleted pack.
+-- Keeps repositories.moved_at. A move between cells copies the column.
+CREATE OR REPLACE FUNCTION media.mark_moved() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    NEW.moved_at := clock_timestamp();
+    RETURN NEW;
+END
+$$;
+REVOKE ALL ON FUNCTION media.mark_moved FROM PUBLIC;
+
+CREATE OR REPLACE TRIGGER mark_moved BEFORE UPDATE OF channel_id ON media.repositories FOR EACH ROW
+WHEN (OLD.channel_id <> NEW.channel_id AND current_setting('apiary.restoring', true) IS DISTINCT FROM 'on')
+EXECUTE FUNCTION media.mark_moved();
+
+-- Keeps the community's usage, and queues the object of a deleted pack. 'git' stands for the uploader, so that
+-- media.waiting_usage has the sum of the waiting packs.
 CREATE OR REPLACE FUNCTION media.pack_changed() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     IF TG_OP = 'INSERT' THEN
@@ -309,7 +323,7 @@ BEGIN
     ELSE
         UPDATE media.communities SET bytes = bytes - OLD.size WHERE id = OLD.community_id;
         INSERT INTO media.waiting_objects
-        VALUES (OLD.object_key, OLD.community_id, NULL, OLD.size, media.deletion_time());
+        VALUES (OLD.object_key, OLD.community_id, 'git', OLD.size, media.deletion_time());
     END IF;
     RETURN NULL;
 END

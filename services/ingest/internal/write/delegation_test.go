@@ -23,7 +23,7 @@ var inertColumns = map[string][]string{
 		"ingest.erasures", "ingest.reported", "ingest.channels deleted_by", "media.repositories orphaned_by",
 		"ingest.community_deletions", "ingest.used_auth_events", "ingest.used_operator_auth_events",
 		"media.blobs", "media.uploads", "media.key_usage", "media.blocked", "media.packs",
-		"media.waiting_objects", "media.waiting_usage",
+		"media.waiting_objects", "media.waiting_usage", "media.pushed_bytes",
 		"workflow.skips", "workflow.webhook_deliveries", "workflow.webhook_threads", "ingest.message_requests",
 		"ingest.member_notifications", "ingest.group_syncs last_key",
 	},

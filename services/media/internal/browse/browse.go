@@ -62,8 +62,8 @@ func Describe(repo *catalog.Repository) api.Repository {
 
 // Reader reads one snapshot. It is not safe for concurrent use.
 type Reader struct {
-	// ShowDropped lets an ID name a commit that no ref reaches.
-	ShowDropped bool
+	// Tips returns the objects whose history an ID may name. If Tips is nil, an ID may name any commit.
+	Tips func(context.Context) ([]string, error)
 
 	dir  *gitdir.Dir
 	head string
@@ -105,10 +105,14 @@ func (r *Reader) resolve(ctx context.Context, revision string) (api.Commit, erro
 // Commit returns the commit that an ID or its prefix names. id must consist of hex digits.
 func (r *Reader) Commit(ctx context.Context, id string) (api.Commit, error) {
 	commit, err := r.peel(ctx, id)
-	if err != nil || r.ShowDropped {
+	if err != nil || r.Tips == nil {
 		return commit, err
 	}
-	if reachable, err := r.dir.Reaches(ctx, r.refs.IDs(), commit.ID); err != nil || !reachable {
+	tips, err := r.Tips(ctx)
+	if err != nil {
+		return api.Commit{}, err
+	}
+	if reachable, err := r.dir.Reaches(ctx, tips, commit.ID); err != nil || !reachable {
 		return api.Commit{}, cmp.Or[error](err, errNoRevision)
 	}
 	return commit, nil

@@ -46,7 +46,8 @@ type Catalog struct {
 	Objects objstore.Store
 	// Writable, if set, fails while a commit is known to be unable to finish.
 	Writable func() error
-	// KeyQuota and CommunityQuota limit the stored bytes. Zero is unlimited.
+	// KeyQuota and CommunityQuota limit the stored bytes. KeyQuota applies to a person's files, and separately to
+	// their pushes. Zero is unlimited.
 	KeyQuota, CommunityQuota int64
 	// MaxRepositorySize limits the stored bytes of a Git repository.
 	MaxRepositorySize int64

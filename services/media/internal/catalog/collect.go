@@ -61,6 +61,7 @@ var resets = []clock.Reset{
 	clock.Limit("media.blocked", "blocked_at", 0),
 	clock.Limit("media.repositories", "orphaned_at", 0),
 	clock.Limit("media.repositories", "rewritten_at", 0),
+	clock.Limit("media.repositories", "moved_at", 0),
 	clock.Due("media.repositories", "repack_at", api.TrashPeriod), // longer than the backoff of a failing repack
 	clock.Limit("media.dropped_commits", "dropped_at", 0),
 }
@@ -156,6 +157,9 @@ func (c *Catalog) Purge(ctx context.Context, p commitlog.Purge) (done bool, err 
 		tag, err := purge.Exec(ctx, tx)
 		done = tag.RowsAffected() < batchSize
 		if err != nil || !done {
+			return err
+		}
+		if _, err := sqlForgetPusher(p.Community, p.PubKey).Exec(ctx, tx); err != nil {
 			return err
 		}
 		// A user's purge can run after the community's, and must not leave the lock row behind.

@@ -50,6 +50,14 @@ var sqlListDropped = stmt.Query[listDroppedArgs, api.DroppedCommit](`
 SELECT id, ref, dropped_at, '' AS subject`+whereDropped+` ORDER BY dropped_at DESC, id OFFSET @skip LIMIT @limit`,
 	usesDropped)
 
+// sqlServedDropped omits what was dropped before other people could clone. A force push is also how people clean a
+// history before they share it.
+var sqlServedDropped = stmt.Query[RepositoryID, string](`
+SELECT id`+whereDropped+` AND dropped_at > (
+    SELECT greatest(r.moved_at,
+        (SELECT ch.widened_at FROM ingest.channels ch WHERE ch.community_id = @community AND ch.id = r.channel_id))
+    FROM media.repositories r WHERE r.community_id = @community AND r.name = @name)`, usesDropped)
+
 // As in the trash, the period starts again when a legal hold ends or an archive is restored.
 var sqlExpireDropped = stmt.Exec3[tenant.ID, string, clock.Time](`
 DELETE FROM media.dropped_commits WHERE community_id = $1 AND repository = $2 AND (
@@ -90,6 +98,23 @@ func addDropped(ctx context.Context, tx pgx.Tx, id RepositoryID, updates []gitre
 // ListDropped returns a page of a repository's dropped commits, newest first and without their subjects.
 func (c *Catalog) ListDropped(ctx context.Context, id RepositoryID, skip, limit int) ([]api.DroppedCommit, error) {
 	return sqlListDropped(listDroppedArgs{id, skip, limit}).All(ctx, c.DB)
+}
+
+// ServedTips returns the objects from which everything is reachable that a reader of r may get by its ID. They are the
+// values of the refs, and the commits that were dropped since r last moved or its channel was opened to more people.
+// A clone can have seen those, and still need their files. r's packs can lack one that was dropped just now.
+func (c *Catalog) ServedTips(ctx context.Context, r *Repository) ([]string, error) {
+	dropped, err := sqlServedDropped(r.ID()).All(ctx, c.DB)
+	return append(dropped, r.Refs.IDs()...), err
+}
+
+// CheckRecovery returns an error unless the user may list and recover all of r's dropped commits.
+func (r *Repository) CheckRecovery() error {
+	if !r.role.AtLeast(gitrepo.Admin) {
+		return fault.New(fault.Restricted,
+			"only the repository's owner and the channel's admins may list and recover dropped commits")
+	}
+	return r.CheckWrite()
 }
 
 // ExpireDropped forgets the commits that were dropped more than api.TrashPeriod ago. Call it just before a rewrite,

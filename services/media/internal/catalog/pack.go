@@ -173,12 +173,27 @@ func (c *Catalog) CommitRepack(
 	ctx context.Context, id RepositoryID, packed Contents, kept []string, packs []Pack,
 ) error {
 	return c.locked(ctx, id.Community, func(tx pgx.Tx) error {
+		oldSize, err := sqlRepositorySize(id).One(ctx, tx)
+		if err != nil {
+			return err
+		}
 		if err := dropPacks(ctx, tx, id, packed, kept...); err != nil {
 			return err
 		}
-		return addPacks(ctx, tx, id.Community, id.Name, packs)
+		if err := addPacks(ctx, tx, id.Community, id.Name, packs); err != nil {
+			return err
+		}
+		newSize, err := sqlRepositorySize(id).One(ctx, tx)
+		if err != nil {
+			return err
+		}
+		return refundPushes(ctx, tx, id, oldSize, newSize)
 	})
 }
+
+var sqlRepositorySize = stmt.Query[RepositoryID, int64](`
+SELECT coalesce(sum(size), 0) FROM media.packs WHERE community_id = @community AND repository = @name`,
+	stmt.Uses("packs_pkey"))
 
 var sqlDropPacks = stmt.Exec3[tenant.ID, string, []string](`
 DELETE FROM media.packs WHERE community_id = $1 AND repository = $2 AND array_position($3::text[], object_key) IS NULL`,

@@ -26,7 +26,7 @@ var (
 	ErrNoRepository = fault.New(fault.NotFound, "repository not found")
 	// ErrStale means that the operation must be repeated on a new snapshot.
 	ErrStale = fault.New(fault.Conflict, "the repository changed, try again")
-	// ErrTooLarge is the cause of the error for a push that exceeds the size limit or the quota.
+	// ErrTooLarge is the cause of the error for a push that exceeds the size limit, the quota or the allowance.
 	ErrTooLarge = errors.New("repository too large")
 )
 
@@ -269,6 +269,12 @@ func (c *Catalog) CommitPush(ctx context.Context, base *Repository, push Push) e
 			if err := c.checkRepositorySize(ctx, tx, u.Community, r.Snapshot); err != nil {
 				return err
 			}
+			if err := c.chargePush(ctx, tx, r, r.Size()-oldSize); err != nil {
+				return err
+			}
+		}
+		if err := refundPushes(ctx, tx, r.ID(), oldSize, r.Size()); err != nil {
+			return err
 		}
 		if err := addDropped(ctx, tx, r.ID(), push.Dropped()); err != nil {
 			return err

@@ -124,9 +124,7 @@ func (c *Catalog) checkBlob(ctx context.Context, db stmt.DB, u User, hash blosso
 	}
 	var row checkBlobRow
 	err = sqlCheckBlob(u.Community, u.PubKey, hash[:]).Scan(ctx, db, &row)
-	exceeds := func(used, quota int64) bool {
-		return quota > 0 && used+max(size, minQuotaBytes) > quota
-	}
+	size = max(size, minQuotaBytes)
 	switch {
 	case err != nil:
 		return err
@@ -134,16 +132,13 @@ func (c *Catalog) checkBlob(ctx context.Context, db stmt.DB, u User, hash blosso
 		return fault.New(fault.Blocked, "a moderator has blocked this file")
 	case row.Uploaded:
 		return nil
-	case exceeds(row.KeyBytes, c.KeyQuota):
+	case c.KeyQuota > 0 && row.KeyBytes+size > c.KeyQuota:
 		return fault.New(fault.RateLimited, fmt.Sprintf("the file exceeds your storage quota: %s of %s is in use",
 			humanize.IBytes(uint64(row.KeyBytes)), humanize.IBytes(uint64(c.KeyQuota))))
-	case exceeds(row.CommunityBytes, communityQuota):
-		return fault.New(fault.RateLimited,
-			"the file exceeds the community's storage quota of "+humanize.IBytes(uint64(communityQuota)))
 	case c.KeyQuota > 0 && row.KeyWaiting >= c.KeyQuota:
 		return tooMuchWaiting("your", row.KeyWaiting)
 	}
-	return checkWaiting(ctx, db, u.Community, communityQuota)
+	return checkCommunityFiles(ctx, db, u.Community, row.CommunityBytes, size, communityQuota)
 }
 
 // FindIntact is like Find, but also returns ErrNotFound if the object store has lost or corrupted

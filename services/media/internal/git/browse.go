@@ -70,7 +70,9 @@ func (s *Server) read(
 		return err
 	}
 	defer reader.Close()
-	reader.ShowDropped = checkRecovery(caller, repo) == nil
+	if checkRecovery(caller, repo) != nil {
+		reader.Tips = func(ctx context.Context) ([]string, error) { return s.Catalog.ServedTips(ctx, repo) }
+	}
 	return s.withinLimits(ctx, errTooCostly, func(ctx context.Context) error { return fn(ctx, reader) })
 }
 

@@ -27,13 +27,12 @@ var (
 	errBranchExists = fault.New(fault.Conflict, "the branch exists; choose a new name")
 )
 
-// hideUnreachable edits a fetch request, so that git answers as if the packs had only what refs reach. They also have
-// dropped commits, and purged ones until the next repack. Git itself checks only the commits that a request wants,
-// and only in protocol version 0.
+// hideUnreachable edits a fetch request, so that git answers as if the packs had only what tips reach. They also have
+// commits that were dropped before the repository was shared, and purged ones until the next repack. Git itself
+// serves any object.
 //
 // The other lines matter too. Git sends the history of a "shallow" commit, and deltas against the files of a "have".
-func hideUnreachable(ctx context.Context, dir *gitdir.Dir, refs gitrepo.Refs, request []byte) error {
-	tips := refs.IDs()
+func hideUnreachable(ctx context.Context, dir *gitdir.Dir, tips []string, request []byte) error {
 	slices.Sort(tips)
 	lines := objectLine.FindAllSubmatch(request, -1)
 	var ids []string
@@ -58,7 +57,7 @@ func hideUnreachable(ctx context.Context, dir *gitdir.Dir, refs gitrepo.Refs, re
 	return nil
 }
 
-// checkRecovery returns an error unless the caller may read and recover a repository's dropped commits.
+// checkRecovery returns an error unless the caller may list, read and recover all of a repository's dropped commits.
 func checkRecovery(c httpapi.Caller, repo *catalog.Repository) error {
 	switch {
 	case c.Grant.IsTurn():
@@ -68,7 +67,7 @@ func checkRecovery(c httpapi.Caller, repo *catalog.Repository) error {
 	case !c.Grant.HasScope(api.ScopeReposWrite):
 		return fault.New(fault.Restricted, "the API token lacks the scope "+api.ScopeReposWrite)
 	}
-	return repo.CheckWrite()
+	return repo.CheckRecovery()
 }
 
 func (s *Server) listDropped(

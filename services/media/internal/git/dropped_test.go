@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	"github.com/apiary-relay/apiary/pkg/testkit/gittest"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
@@ -32,6 +33,19 @@ func (b browser) dropped() (list []string, err error) {
 	return list, err
 }
 
+// browserOf returns Alice's client with an API token that has one scope.
+func (f *fixture) browserOf(r replica, scope string) browser {
+	caller := httpapi.Caller{Community: 1, PubKey: site.Owner, Grant: &api.Grant{Scopes: []string{scope}}}
+	return browser{f.T, apitest.Client(r.backend.Config.Handler, caller)}
+}
+
+// addMember adds an ordinary member to the repository's channel, and returns their client.
+func (f *fixture) addMember(r replica, name string) browser {
+	key := nostrtest.PubKey(name)
+	f.exec(`INSERT INTO ingest.channel_members VALUES (1, 1, $1, 'member')`, key[:])
+	return browser{f.T, apitest.Client(r.backend.Config.Handler, httpapi.Caller{Community: 1, PubKey: key})}
+}
+
 // forcePush pushes two commits to main, and then removes the second, whose ID it returns.
 func (f *fixture) forcePush(r replica) (lost string) {
 	first := f.commit("main", "", "First", files{"README": "hello"})
@@ -40,6 +54,11 @@ func (f *fixture) forcePush(r replica) (lost string) {
 	f.local.Git("branch", "-f", "main", first)
 	f.local.Git("push", r.url, "+main")
 	return lost
+}
+
+// share makes the repository's channel public anew, which ends fetches of the commits that were dropped so far.
+func (f *fixture) share() {
+	f.exec(`UPDATE ingest.channels SET visibility = 'private'; UPDATE ingest.channels SET visibility = 'open'`)
 }
 
 // purge does what "apiary objects --repack" does.
@@ -92,32 +111,83 @@ func TestDropped_StayRecoverableFor30Days(t *testing.T) {
 	require.ErrorContains(t, b.recover(topic, "late"), "not found")
 }
 
-func TestDropped_AreNotFetched(t *testing.T) {
-	f := newFixture(t, objstore.Config{})
-	r := f.start()
-	// The dropped commit also brings back a file that only older history has.
-	first := f.commit("main", "", "Add", files{"old": "reverted", "README": "hello"})
-	second := f.commit("main", first, "Remove", files{"old": ""})
-	lost := f.commit("main", second, "Lost", files{"old": "reverted", "secret": "hunter2"})
-	f.local.Git("push", r.url, "main")
-	f.local.Git("push", r.url, "+main~1:main")
+func TestDropped_AreFetchedUntilOthersCanClone(t *testing.T) {
+	for name, change := range map[string]func(*fixture){
+		"a move": func(f *fixture) {
+			f.exec(`INSERT INTO ingest.channels (community_id, id, h, created_by)
+					OVERRIDING SYSTEM VALUE SELECT 1, 2, 'other', owner FROM media.repositories;
+				INSERT INTO ingest.channel_members SELECT 1, 2, owner, 'owner' FROM media.repositories;
+				UPDATE media.repositories SET channel_id = 2`)
+		},
+		"a channel that becomes public": (*fixture).share,
+		"a purge":                       (*fixture).purge,
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, objstore.Config{})
+			r := f.start()
+			// The dropped commit also brings back a file that only older history has.
+			first := f.commit("main", "", "Add", files{"old": "reverted", "README": "hello"})
+			second := f.commit("main", first, "Remove", files{"old": ""})
+			lost := f.commit("main", second, "Lost", files{"old": "reverted", "secret": "hunter2"})
+			f.local.Git("push", r.url, "main")
+			f.local.Git("push", r.url, "+main~1:main")
+			f.exec(`UPDATE media.repositories SET channel_id = 1`) // as every announcement does
+			dropped := []string{lost, lost + "^{tree}", lost + ":secret"}
+			for _, object := range dropped {
+				gittest.Init(t).Git("fetch", r.url, f.local.Git("rev-parse", object))
+			}
+			_, err := f.browserOf(r, api.ScopeReposRead).tryContents(lost, "secret")
+			require.NoError(t, err)
 
-	for _, object := range []string{lost, lost + "^{tree}", lost + ":secret"} {
-		gittest.Init(t).Fails("not our ref", "fetch", r.url, f.local.Git("rev-parse", object))
-	}
-	for _, object := range []string{first, lost + ":old", lost + ":README"} {
-		gittest.Init(t).Git("fetch", r.url, f.local.Git("rev-parse", object))
+			change(f)
+			for _, object := range dropped {
+				gittest.Init(t).Fails("not our ref", "fetch", r.url, f.local.Git("rev-parse", object))
+			}
+			require.Contains(t, f.rawFetch(r, 0, "want "+lost, "0000", "done"), "not our ref")
+			_, err = f.browserOf(r, api.ScopeReposRead).tryContents(lost, "secret")
+			require.ErrorContains(t, err, "not found")
+			for _, object := range []string{first, lost + ":old", lost + ":README"} {
+				gittest.Init(t).Git("fetch", r.url, f.local.Git("rev-parse", object))
+			}
+
+			f.local.Git("push", r.url, "+main~2:main")
+			gittest.Init(t).Git("fetch", r.url, second)
+		})
 	}
 }
 
-func TestDropped_AreOnlyForThoseWhoMayPush(t *testing.T) {
+func TestFetch_GetsWhatWasAdvertisedBeforeAForcePush(t *testing.T) {
+	f := newFixture(t, objstore.Config{})
+	r := f.start()
+	advertised := f.commit("topic", "", "First", files{"a": "1"})
+	f.local.Git("push", r.url, "topic")
+	f.commit("topic", advertised, "Second", files{"a": "2"})
+	f.local.Git("push", r.url, "topic")
+	f.commit("rewritten", "", "Squashed", files{"a": "3"})
+	f.local.Git("push", r.url, "+rewritten:topic")
+
+	require.Contains(t, f.rawFetch(r, 0, "want "+advertised, "0000", "done"), "PACK")
+	require.Contains(t, f.rawFetch(r, 2, "command=fetch", "0001", "want "+advertised, "done", "0000"), "PACK")
+}
+
+func TestFetch_CompletesAPartialCloneAfterAForcePush(t *testing.T) {
+	f := newFixture(t, objstore.Config{})
+	r := f.start()
+	first := f.commit("main", "", "First", files{"README": "hello"})
+	lost := f.commit("main", first, "Lost", files{"draft": "an idea"})
+	f.local.Git("push", r.url, "main")
+	clone := gittest.Clone(t, "--filter=blob:none", r.url)
+	f.local.Git("push", r.url, "+main~1:main")
+	f.rewrite(r)
+
+	require.Contains(t, clone.Git("log", "-p", lost), "+an idea")
+}
+
+func TestDropped_AreOnlyForThoseWhoMayForcePush(t *testing.T) {
 	f := newFixture(t, objstore.Config{})
 	r := f.start()
 	lost := f.forcePush(r)
-	withScope := func(scope string) browser {
-		caller := httpapi.Caller{Community: 1, PubKey: site.Owner, Grant: &api.Grant{Scopes: []string{scope}}}
-		return browser{t, apitest.Client(r.backend.Config.Handler, caller)}
-	}
+	f.share()
 	requireRefused := func(b browser) {
 		t.Helper()
 		_, err := b.dropped()
@@ -134,8 +204,18 @@ func TestDropped_AreOnlyForThoseWhoMayPush(t *testing.T) {
 	}
 	_, err := f.browser(r).tryContents(lost, "secret")
 	require.NoError(t, err)
-	requireRefused(withScope(api.ScopeReposWrite))
-	requireHidden(withScope(api.ScopeReposRead))
+	requireRefused(f.browserOf(r, api.ScopeReposWrite))
+	requireHidden(f.browserOf(r, api.ScopeReposRead))
+
+	bob := f.addMember(r, "bob")
+	requireHidden(bob)
+	f.exec(`UPDATE ingest.channel_members SET role = 'admin' WHERE role = 'member'`)
+	list, err := bob.dropped()
+	require.NoError(t, err)
+	require.Len(t, list, 1)
+	require.NoError(t, bob.recover(lost, "rescued"))
+	f.local.Git("push", r.url, ":rescued")
+	f.share()
 
 	f.exec(`UPDATE media.repositories SET rules = '[{"pattern": "refs/heads/*", "require_patch": true}]'`)
 	require.ErrorContains(t, f.browser(r).recover(lost, "found"), "require-patch")

@@ -72,7 +72,11 @@ func (s *Server) fetch(w *response, r *http.Request, repo *catalog.Repository) e
 	}
 	defer dir.Close()
 	dir.UseIndexes(repo.Snapshot) //nolint:contextcheck // a build outlives the request
-	if err := hideUnreachable(r.Context(), dir, repo.Refs, request); err != nil {
+	tips, err := s.Catalog.ServedTips(r.Context(), repo)
+	if err == nil {
+		err = hideUnreachable(r.Context(), dir, tips, request)
+	}
+	if err != nil {
 		_, _ = io.WriteString(w, packet("ERR "+fault.Message(classify(r.Context(), err))))
 		return err
 	}

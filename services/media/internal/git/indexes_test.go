@@ -168,6 +168,7 @@ func TestIndexes_DoNotServeDroppedOrPurgedCommits(t *testing.T) {
 	f.local.Git("push", r.url, "main")
 	built := f.index(r)
 	f.local.Git("push", r.url, "+"+kept+":main")
+	f.share()
 	require.True(t, f.indexesName(lost) && f.indexesName(secret))
 
 	caller := httpapi.Caller{Community: 1, PubKey: site.Owner, Grant: &api.Grant{Scopes: []string{api.ScopeReposRead}}}
@@ -186,7 +187,7 @@ func TestIndexes_DoNotServeDroppedOrPurgedCommits(t *testing.T) {
 	}
 	requireHidden()
 	_, err := f.browser(r).tryContents(lost, "secret")
-	require.NoError(t, err, "those who may push still read it")
+	require.NoError(t, err, "those who may force-push still read it")
 
 	f.purge()
 	requireHidden() // before the repack
@@ -201,7 +202,7 @@ func TestIndexes_DoNotServeDroppedOrPurgedCommits(t *testing.T) {
 }
 
 // A clone that was made before a force push names dropped commits in its next fetch.
-func TestFetch_TreatsDroppedCommitsAsUnknown(t *testing.T) {
+func TestFetch_TreatsEarlierDropsAsUnknown(t *testing.T) {
 	for _, indexed := range []bool{false, true} {
 		t.Run(fmt.Sprint("indexed=", indexed), func(t *testing.T) {
 			f := newFixture(t, objstore.Config{})
@@ -222,6 +223,7 @@ func TestFetch_TreatsDroppedCommitsAsUnknown(t *testing.T) {
 			}
 			tip := f.commit("main", kept, "Again", files{"README": "again"})
 			f.local.Git("push", r.url, "+main")
+			f.share()
 
 			for _, clone := range clones {
 				clone.Git("fetch", "--unshallow")

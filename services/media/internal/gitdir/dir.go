@@ -37,7 +37,7 @@ const config = `
 	threads = 1 # the stack of each further thread counts toward the memory limit
 	writeReverseIndex = false
 [uploadpack]
-	allowReachableSHA1InWant = true
+	allowAnySHA1InWant = true # package git checks every object that a request names
 	allowFilter = true # package git lists the filters that a request may use
 [receive]
 	unpackLimit = 1 # always keep the pack

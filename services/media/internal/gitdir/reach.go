@@ -12,10 +12,11 @@ func (d *Dir) Existing(ctx context.Context, ids []string) ([]string, error) {
 	return d.filter(ctx, ids, revisions(ids, nil), "cat-file", "--batch-check=%(objectname)")
 }
 
-// Reaches reports whether a commit is reachable from tips.
+// Reaches reports whether a commit is reachable from those of tips that d has.
 func (d *Dir) Reaches(ctx context.Context, tips []string, commit string) (bool, error) {
 	ids := []string{commit}
-	unreachable, err := d.filter(ctx, ids, revisions(ids, tips), "rev-list", "--max-count=1", "--stdin")
+	list := []string{"rev-list", "--max-count=1", "--ignore-missing", "--stdin"}
+	unreachable, err := d.filter(ctx, ids, revisions(ids, tips), list...)
 	return len(unreachable) == 0, err
 }
 
