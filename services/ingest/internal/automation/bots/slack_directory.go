@@ -26,10 +26,10 @@ const (
 	maxPage     = 1000
 )
 
-// fromChannels selects the channels that bot $2 can see. It scans the community's channels, which the quota bounds.
+// fromChannels selects the chats that bot $2 can see. It scans the community's channels, which the quota bounds.
 var fromChannels = `
 FROM (SELECT * FROM ingest.channels WHERE community_id = $1 AND participants IS NULL OFFSET 0) AS ch
-WHERE ` + access.SeesChannel("$1", "ch", "$2")
+WHERE ` + access.ReachedChannel("ch", "false") + ` AND ` + access.SeesChannel("$1", "ch", "$2")
 
 var sqlNamed = stmt.Query3[tenant.ID, nostr.PubKey, string, destination](selectDestination+fromChannels+`
     AND ingest.fold_case(ch.name) = (SELECT ingest.fold_case($3))
