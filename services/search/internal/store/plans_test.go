@@ -326,6 +326,8 @@ func literal(t *testing.T, arg any) string {
 		return list("bytea", len(a), func(i int) string { return bytes(a[i][:]) })
 	case []nostr.PubKey:
 		return list("bytea", len(a), func(i int) string { return bytes(a[i][:]) })
+	case bool:
+		return strconv.FormatBool(a)
 	case int64, tenant.ID:
 		return fmt.Sprintf("'%d'::bigint", a)
 	case string:
