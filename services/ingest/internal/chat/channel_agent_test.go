@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -59,7 +59,7 @@ func TestAgentOwner_EditsAndDeletesAgentMessages(t *testing.T) {
 	}
 	// Edits in one batch are authorized independently.
 	verdicts, _ := f.Commit(edit("carol", "1"), edit("bob", "2"), edit("mallory", "3"), edit("bot", "4"))
-	rejected := policy.Verdict{Reason: fault.Invalid, Message: "edit target not found or not editable by you"}
+	rejected := policy.Invalid("edit target not found or not editable by you").WithCode(errcode.TargetEventNotFound)
 	require.Equal(t, []policy.Verdict{rejected, {}, rejected, {}}, verdicts)
 	own := f.Chat("bob", "hall", "from bob")
 	f.MustAccept(own)

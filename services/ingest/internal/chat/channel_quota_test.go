@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/diagnose"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
@@ -22,16 +22,13 @@ import (
 )
 
 func memberQuotaReached(n int, noun string) policy.Verdict {
-	return policy.Verdict{
-		Reason: fault.Restricted, Message: fmt.Sprintf("you and your agents have reached the limit of %d %s", n,
-			noun),
-	}
+	return policy.Restricted(fmt.Sprintf("you and your agents have reached the limit of %d %s", n, noun)).
+		WithCode(errcode.QuotaReached)
 }
 
 func communityQuotaReached(n int, noun string) policy.Verdict {
-	return policy.Verdict{
-		Reason: fault.Restricted, Message: fmt.Sprintf("the community has reached its limit of %d %s", n, noun),
-	}
+	return policy.Restricted(fmt.Sprintf("the community has reached its limit of %d %s", n, noun)).
+		WithCode(errcode.QuotaReached)
 }
 
 // A user's agents share the user's quota. Moderators are limited only by the community quota.

@@ -162,7 +162,11 @@ func TestCommands_EnforceRoles(t *testing.T) {
 		{"admin sets thread display", "admin", 9033, []nostrtest.Option{replies("off")}, ok},
 		{"member sets thread display", "one", 9033, []nostrtest.Option{replies("false")}, NotModerator},
 		{"non-member leaves", "outsider", 28936, []nostrtest.Option{nostrtest.Tag("-")}, policy.NotMember},
-		{"owner leaves", "owner", 28936, []nostrtest.Option{nostrtest.Tag("-")}, invalid("relay owner cannot leave")},
+		{
+			"owner leaves", "owner", 28936,
+			[]nostrtest.Option{nostrtest.Tag("-")},
+			invalid("relay owner cannot leave").WithCode(errcode.OwnerCannotLeave),
+		},
 		{"member leaves", "one", 28936, []nostrtest.Option{nostrtest.Tag("-")}, membership.Left},
 		{"member joins", "member", 28934, nil, membership.AlreadyMember},
 		{

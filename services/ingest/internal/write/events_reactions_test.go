@@ -11,13 +11,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
 
-var noReactionTarget = policy.Verdict{Reason: fault.Invalid, Message: "reaction target event not found"}
+var noReactionTarget = policy.Invalid("reaction target event not found").WithCode(errcode.TargetEventNotFound)
 
 func TestReaction_InheritsTargetChannel(t *testing.T) {
 	f := storetest.New(t)

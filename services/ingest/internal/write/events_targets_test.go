@@ -32,8 +32,8 @@ func TestReference_RequiresTargetInChannel(t *testing.T) {
 		f.ValidatedEvent("alice", storetest.Deletion(storetest.E(deleted))...))
 	missing := nostrtest.Tag("e", strings.Repeat("ab", 32))
 	rejected := func(msg string) policy.Verdict { return policy.Verdict{Reason: fault.Invalid, Message: msg} }
-	notEditable := rejected("edit target not found or not editable by you")
-	noVote := rejected("vote target event not found")
+	notEditable := rejected("edit target not found or not editable by you").WithCode(errcode.TargetEventNotFound)
+	noVote := rejected("vote target event not found").WithCode(errcode.TargetEventNotFound)
 	noTarget := rejected("target event not found").WithCode(errcode.TargetEventNotFound)
 	for _, c := range []struct {
 		name   string

@@ -174,7 +174,7 @@ func TestReply_ContinuesThreadWithoutRoot(t *testing.T) {
 	reaction := f.ValidatedEvent("dave", nostrtest.Kind(nostr.KindReaction), nostrtest.Channel("general"),
 		storetest.E(first))
 	verdicts, _ := f.Commit(later, reaction)
-	require.Equal(t, []policy.Verdict{{}, policy.Invalid("reaction target event not found")}, verdicts)
+	require.Equal(t, []policy.Verdict{{}, noReactionTarget}, verdicts)
 	r, p, depth, _ := threadPosition(f, later)
 	require.Equal(t, []any{storetest.HexID(first), storetest.HexID(first), 1}, []any{r, p, depth})
 	require.Equal(t, [2]int{2, 2}, replyCounts(f, first))

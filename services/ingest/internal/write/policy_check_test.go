@@ -78,6 +78,7 @@ func TestCheck_Verdicts(t *testing.T) {
 		{
 			name: "too large", opts: []nostrtest.Option{nostrtest.Content(strings.Repeat("x", 262145))},
 			reason: fault.Invalid, msg: "content exceeds maximum size of 262144 bytes (got 262145)",
+			code: errcode.TextTooLong,
 		},
 		{name: "author is one of several keys", by: submission("bob", "alice")},
 		{
@@ -100,6 +101,7 @@ func TestCheck_Verdicts(t *testing.T) {
 			name: "size is checked before author", by: submission("bob"), opts: []nostrtest.Option{
 				nostrtest.Content(strings.Repeat("x", 262145)),
 			}, reason: fault.Invalid, msg: "content exceeds maximum size of 262144 bytes (got 262145)",
+			code: errcode.TextTooLong,
 		},
 		{
 			name: "author is checked before kind", by: submission("bob"), opts: []nostrtest.Option{kind(9000)},
@@ -394,6 +396,7 @@ func TestCheck_Verdicts(t *testing.T) {
 			name: "create with long name", opts: []nostrtest.Option{
 				kind(9007), tag("h", "c"), tag("name", strings.Repeat("x", 257)),
 			}, reason: fault.Invalid, msg: "channel name exceeds 256 bytes",
+			code: errcode.TextTooLong,
 		},
 		{
 			name: "create with NUL", opts: []nostrtest.Option{kind(9007), tag("h", "c"), tag("about", "a\x00b")},
