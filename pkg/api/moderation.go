@@ -46,6 +46,16 @@ var (
 	})
 )
 
+// GetOwnBan tells a banned key when its ban ends. The refusal of a banned key cannot, because Buzz's apps match
+// its text.
+var GetOwnBan = define[Empty, OwnBan](Route{Pattern: "GET /api/ban", Service: Ingest, Caller: AnyKey})
+
+// OwnBan describes the caller's ban.
+type OwnBan struct {
+	// EndsAt is in Unix seconds. It is absent if the key is not banned, or is banned without an end.
+	EndsAt int64 `json:"ends_at,omitempty"`
+}
+
 // ManagementChanges returns the NIP-86 methods that change the community. changerelayminpow is an
 // extension.
 func ManagementChanges() []string {

@@ -237,6 +237,8 @@ type Run struct {
 	CreatedAt    int64        `json:"created_at"`
 	StartedAt    *int64       `json:"started_at"`
 	CompletedAt  *int64       `json:"completed_at"`
+	// ContinuesAt is the end of the current step's delay, or the time of its next attempt.
+	ContinuesAt int64 `json:"continues_at,omitempty"`
 }
 
 // StepResult is the trace entry of one step. Times are in Unix seconds.
@@ -245,8 +247,9 @@ type StepResult struct {
 	Status RunStatus `json:"status"`
 	// Output holds strings, integers and Booleans.
 	Output map[string]any `json:"output,omitempty"`
-	// Error describes the last attempt if it failed.
+	// Error describes the last attempt if it failed. ErrorCode has the same values as a run's.
 	Error       string `json:"error,omitempty"`
+	ErrorCode   string `json:"error_code,omitempty"`
 	Attempts    int    `json:"attempts,omitempty"`
 	StartedAt   int64  `json:"started_at,omitempty"`
 	CompletedAt int64  `json:"completed_at,omitempty"`

@@ -71,6 +71,7 @@ var matrixExemptions = map[string][]string{
 		"POST /api/key/export",
 	},
 
+	"it tells a key only when its own ban ends":   {"GET /api/ban"},
 	"the grant's token is the credential":         {"POST /oauth/revoke"},
 	"it only signs a receipt for the join policy": {"POST /api/invites/accept-policy"},
 	"the invite's code is the credential":         {"POST /api/invites/check"},

@@ -44,8 +44,7 @@ func parseArgument(m *mapping, earlier []api.CommandArgument) api.CommandArgumen
 	a := api.CommandArgument{Name: m.string("name"), Optional: m.bool("optional", false), Rest: m.bool("rest", false)}
 	m.check("name", argumentName.MatchString(a.Name),
 		"must be a lowercase letter and up to 31 lowercase letters, digits or underscores")
-	_, isBuiltIn := NewScope(&Trigger{}, nil)["trigger_"+a.Name]
-	m.check("name", !isBuiltIn, "is a field of every trigger; choose another name")
+	m.check("name", !isBuiltIn("trigger_"+a.Name), "is a field of every trigger; choose another name")
 	for _, other := range earlier {
 		m.check("name", other.Name != a.Name, "duplicate argument")
 		m.check("name", !other.Rest, "cannot follow an argument that takes the rest")

@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+	"github.com/apiary-relay/apiary/pkg/text/charset"
 	"github.com/apiary-relay/apiary/pkg/text/typed"
 )
 
@@ -92,6 +93,8 @@ type Definition struct {
 	inputs map[string]bool // the paths that conditions and templates read
 
 	warnings []string
+	read     []string // the trigger's variables in the field that is being parsed
+	unset    error
 }
 
 // CheckChannel returns an error if a step could never run in the channel with the given ID.
@@ -206,7 +209,12 @@ type Args struct {
 // Render expands the step's templates and validates the results.
 func (s *Step) Render(scope Scope) (Args, error) {
 	r := &renderer{scope: scope}
-	args := Args{Text: r.text(s.text)}
+	var escape escaper = verbatim
+	if s.Action == RequestApproval {
+		// Clients show the request as plain text, so only an invisible character could hide part of a value.
+		escape = escapeValues(charset.Reveal)
+	}
+	args := Args{Text: r.render(s.text, escape)}
 	var err error
 	switch s.Action {
 	case SendMessage:

@@ -82,13 +82,12 @@ func (d *Definition) parseCondition(m *mapping, name string) *Condition {
 				maxConditionSize, maxTotalConditionSize)
 		}
 		return m.compileCondition(text, func(variable string) bool {
-			_, builtIn := NewScope(&Trigger{}, nil)[variable]
 			path, _ := inputPath(variable)
 			for _, s := range d.Steps {
 				s.StatusIsTested = s.StatusIsTested || variable == "steps_"+s.ID+"_output_status"
 			}
 			// An event's only inputs are a command's arguments.
-			return d.use(variable) && (builtIn || name != "filter" || d.hasArgument(path))
+			return d.use(variable) && (isBuiltIn(variable) || name != "filter" || d.hasArgument(path))
 		})
 	})
 }
@@ -109,6 +108,7 @@ var outputs = map[Action][]string{
 func (d *Definition) use(variable string) bool {
 	if path, ok := inputPath(variable); ok {
 		d.inputs[path] = true
+		d.read = append(d.read, variable)
 		return true
 	}
 	return slices.ContainsFunc(d.Steps, func(s *Step) bool {

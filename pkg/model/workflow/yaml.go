@@ -137,8 +137,12 @@ func field[T any](m *mapping, name string, fallback T, parse func(string) (T, er
 	m.check(name, node.Kind == yaml.ScalarNode, "must be a single value; quote text that starts with { or [")
 	m.check(name, m.scalarBytes <= MaxSize, "the definition is too large after expanding aliases")
 	value, err := parse(node.Value)
-	if t, isTemplate := any(value).(template); isTemplate && err == nil {
+	t, isTemplate := any(value).(template)
+	if isTemplate && err == nil {
 		err = m.definition.useTemplate(t)
+	}
+	if m.definition != nil { // Describe has none
+		m.definition.noteUnset(name, node, isTemplate)
 	}
 	if err != nil {
 		// YAML takes the first word of "!trigger_is_reply" for a tag, and drops it from the value.

@@ -144,6 +144,18 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/Agent'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/ban:
+    get:
+      operationId: GetOwnBan
+      tags: [moderation]
+      summary: Tells a banned key when its ban ends
+      description: 'The refusal of a banned key cannot, because Buzz''s apps match its text. Caller: any key.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/OwnBan'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/bots:
     get:
       operationId: ListBots
@@ -5470,6 +5482,13 @@ components:
       type: object
       required: [type, id, name]
       description: Orphan is something whose owner is offboarded.
+    OwnBan:
+      properties:
+        ends_at:
+          type: integer
+          description: ends_at is in Unix seconds. It is absent if the key is not banned, or is banned without an end.
+      type: object
+      description: OwnBan describes the caller's ban.
     OwnedCommunities:
       properties:
         owner_pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
@@ -6104,6 +6123,9 @@ components:
         created_at: {type: integer}
         started_at: {oneOf: [{type: integer}, {type: "null"}]}
         completed_at: {oneOf: [{type: integer}, {type: "null"}]}
+        continues_at:
+          type: integer
+          description: continues_at is the end of the current step's delay, or the time of its next attempt.
       type: object
       required:
         - id
@@ -6558,7 +6580,8 @@ components:
           description: output holds strings, integers and Booleans.
         error:
           type: string
-          description: error describes the last attempt if it failed.
+          description: error describes the last attempt if it failed. error_code has the same values as a run's.
+        error_code: {type: string}
         attempts: {type: integer}
         started_at: {type: integer}
         completed_at: {type: integer}

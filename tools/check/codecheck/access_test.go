@@ -65,6 +65,7 @@ var sanctionTableUsers = map[string][]string{
 		"services/search/internal/store.sqlRestrictions",
 	},
 	"labels a row of the import's report":    {"services/apiary/internal/importer/buzz.typeNames"},
+	"tells a banned key when its ban ends":   {"services/ingest/internal/admin/moderation.sqlBanEnd"},
 	"reports when a cached decision expires": {"services/search/internal/store.sqlTopicAccess"},
 	"copies or deletes a whole community": {
 		"pkg/model/schema.tables",

@@ -168,6 +168,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/ban": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Tells a banned key when its ban ends
+         * @description The refusal of a banned key cannot, because Buzz's apps match its text. Caller: any key.
+         */
+        get: operations["GetOwnBan"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/bots": {
         parameters: {
             query?: never;
@@ -5289,6 +5309,11 @@ export interface components {
             /** @description bot_name is set in BotSecrets. */
             bot_name?: string;
         };
+        /** @description OwnBan describes the caller's ban. */
+        OwnBan: {
+            /** @description ends_at is in Unix seconds. It is absent if the key is not banned, or is banned without an end. */
+            ends_at?: number;
+        };
         /** @description OwnedCommunities lists the communities of one owner, except those that are being deleted. */
         OwnedCommunities: {
             owner_pubkey: string;
@@ -5731,6 +5756,8 @@ export interface components {
             created_at: number;
             started_at: number | null;
             completed_at: number | null;
+            /** @description continues_at is the end of the current step's delay, or the time of its next attempt. */
+            continues_at?: number;
         };
         /** @description RunCursor holds the query parameters for the next page of runs. */
         RunCursor: {
@@ -6028,8 +6055,9 @@ export interface components {
             status: components["schemas"]["RunStatus"];
             /** @description output holds strings, integers and Booleans. */
             output?: Record<string, unknown>;
-            /** @description error describes the last attempt if it failed. */
+            /** @description error describes the last attempt if it failed. error_code has the same values as a run's. */
             error?: string;
+            error_code?: string;
             attempts?: number;
             started_at?: number;
             completed_at?: number;
@@ -6661,6 +6689,7 @@ export type OffboardedKey = components['schemas']['OffboardedKey'];
 export type Offboarding = components['schemas']['Offboarding'];
 export type OperatorKeyChange = components['schemas']['OperatorKeyChange'];
 export type Orphan = components['schemas']['Orphan'];
+export type OwnBan = components['schemas']['OwnBan'];
 export type OwnedCommunities = components['schemas']['OwnedCommunities'];
 export type OwnedCommunity = components['schemas']['OwnedCommunity'];
 export type OwnedRef = components['schemas']['OwnedRef'];
@@ -6987,6 +7016,27 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Agent"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    GetOwnBan: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OwnBan"];
                 };
             };
             default: components["responses"]["Error"];

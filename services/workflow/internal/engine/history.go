@@ -142,6 +142,7 @@ func (h *History) describe(row *runRow) api.Run {
 	r.Trace = append([]api.StepResult{}, s.Trace...)
 	if r.Status == api.StatusWaiting {
 		r.Status = api.StatusRunning
+		r.ContinuesAt = s.WakeAt.Unix()
 	}
 	if s.Failure != nil {
 		r.ErrorCode = s.Failure.Code

@@ -37,7 +37,7 @@ type run struct {
 	signingKey []byte
 	deleted    bool // the workflow no longer exists
 	hasChannel bool // its channel is neither archived nor deleted
-	suspended  bool // a channel admin has disabled the workflow
+	suspended  bool // the workflow is disabled, by an admin or in its definition
 	mayCall    bool // the community allows outgoing webhooks
 
 	// These are inserted together with the transition.
@@ -142,6 +142,7 @@ func (r *run) suspend(status api.RunStatus, until time.Time) {
 func (r *run) completeStep() {
 	r.result().Status = api.StatusCompleted
 	r.result().Error = ""
+	r.result().ErrorCode = ""
 	r.result().CompletedAt = time.Now().Unix()
 	r.emit(nostr.KindWorkflowStepCompleted, time.Now(), fields{"step_id": r.step().ID})
 	r.nextStep()
@@ -152,6 +153,7 @@ func (r *run) failStep(f *failure) {
 	step := r.step()
 	result := r.result()
 	result.Error = f.Message
+	result.ErrorCode = f.Code
 	if f.retryable && result.Attempts < step.Retry.Attempts {
 		r.suspend(api.StatusWaiting, time.Now().Add(step.Retry.Delay(result.Attempts)))
 		return

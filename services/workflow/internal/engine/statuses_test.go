@@ -86,12 +86,14 @@ func TestSecret_FailureNamesTheClassOfItsCause(t *testing.T) {
 		address, _ := f.receiver(respond)
 		r := f.finish(f.trigger(f.createWithSecret(address, address)))
 		require.Equal(t, "the request to the server failed: "+want, r.Failure.Message)
+		r = f.finish(f.trigger(f.create(onWebhook, "{id: a, action: call_webhook, url: '"+address+"'}")))
+		require.Equal(t, "the request to the server failed: "+want, r.Failure.Message, "without a secret")
 	}
 	for want, cause := range map[string]error{
 		"connection refused":         &net.OpError{Op: "dial", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)},
 		"it did not respond in time": os.ErrDeadlineExceeded,
 	} {
 		err := &url.Error{Op: "Post", URL: "https://a.test/" + secretValue, Err: cause}
-		require.Equal(t, "the request to the server failed: "+want, webhookFailure(err, true).Message)
+		require.Equal(t, "the request to the server failed: "+want, webhookFailure(err).Message)
 	}
 }

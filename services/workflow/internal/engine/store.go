@@ -56,7 +56,7 @@ SELECT r.revision, r.status, r.state, r.trigger, r.step_started_at, r.outbox, r.
     d.key, d.id, d.channel_id, d.owner, d.signing_key,
     (SELECT owner_role FROM workflow.live_definitions WHERE key = r.definition) AS owner_role,
     `+hasChannel+` AS has_channel,
-    d.suspended OR workflow.is_revoked(d.community_id, d.made_by)
+    d.suspended OR NOT d.enabled OR workflow.is_revoked(d.community_id, d.made_by)
         OR r.version <> d.version AND (
             SELECT workflow.is_revoked(d.community_id, v.made_by) OR (v.created_at < d.taken_over_at) IS TRUE
             FROM workflow.versions v WHERE v.definition = r.definition AND v.version = r.version)

@@ -9,9 +9,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -53,7 +51,7 @@ func (e *Engine) callWebhook(ctx context.Context, r *run, args workflow.Args) (f
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case err != nil:
-		return nil, webhookFailure(err, confidential)
+		return nil, webhookFailure(err)
 	case confidential:
 		body = nil
 	}
@@ -107,10 +105,9 @@ func sign(key []byte, id, timestamp, body string) string {
 	return "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
 }
 
-// webhookFailure converts err to a message for the channel's readers. It omits the URL, which may
-// contain private inputs, and socket addresses, which would reveal the internal network. For a
-// confidential request it names only the class of the cause, whose text can quote the response.
-func webhookFailure(err error, confidential bool) *failure {
+// webhookFailure converts err to a message for the channel's readers. It names only the class of the cause, whose
+// own text can have the URL with private inputs, addresses of the internal network, or a reflected secret.
+func webhookFailure(err error) *failure {
 	if errors.Is(err, errStepTimeout) {
 		return errStepTimeout
 	}
@@ -123,17 +120,9 @@ func webhookFailure(err error, confidential bool) *failure {
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return &failure{Code: "webhook_failed", Message: fmt.Sprintf("the response exceeds %d bytes", tooLarge.Limit)}
 	}
-	if confidential {
-		cause := safehttp.Describe(err)
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			cause = "it closed the connection"
-		}
-		return &failure{Code: "webhook_failed", Message: "the request to the server failed: " + cause, retryable: true}
+	cause := safehttp.Describe(err)
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		cause = "it closed the connection"
 	}
-	if opErr, ok := errors.AsType[*net.OpError](err); ok {
-		err = opErr.Err
-	} else if urlErr, ok := errors.AsType[*url.Error](err); ok {
-		err = urlErr.Err
-	}
-	return &failure{Code: "webhook_failed", Message: fmt.Sprintf("%.256s", err.Error()), retryable: true}
+	return &failure{Code: "webhook_failed", Message: "the request to the server failed: " + cause, retryable: true}
 }

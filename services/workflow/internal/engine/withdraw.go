@@ -22,7 +22,8 @@ SELECT r.id FROM (
     FROM workflow.runs WHERE status = 'waiting_approval' GROUP BY definition
 ) AS w
 CROSS JOIN LATERAL (
-    SELECT CASE WHEN d.suspended OR NOT EXISTS (SELECT FROM workflow.live_definitions_by_key(d.key)) THEN 'infinity'
+    SELECT CASE WHEN d.suspended OR NOT d.enabled
+            OR NOT EXISTS (SELECT FROM workflow.live_definitions_by_key(d.key)) THEN 'infinity'
         ELSE d.taken_over_at END AS cutoff
     FROM workflow.definitions_by_key(w.definition) AS d
     WHERE `+hasChannel+` AND NOT workflow.is_restoring(d.community_id) OFFSET 0

@@ -45,6 +45,9 @@ func TestTick_WithdrawsApprovalsOfStoppedWorkflows(t *testing.T) {
 	}{
 		"deleted":  {`DELETE FROM ingest.events WHERE community_id = $1`, errDeleted},
 		"disabled": {`UPDATE workflow.definitions SET suspended = true WHERE community_id = $1`, errSuspended},
+		"disabled by its owner": {
+			`UPDATE workflow.definitions SET enabled = false WHERE community_id = $1`, errSuspended,
+		},
 		"taken over": {`
 WITH e AS (UPDATE ingest.events SET id = sha256(id) WHERE community_id = $1),
 v AS (INSERT INTO workflow.versions SELECT key, sha256(version), '' FROM workflow.definitions WHERE community_id = $1)

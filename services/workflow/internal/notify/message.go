@@ -128,7 +128,7 @@ func (p *preview) render(lang language, hideText bool) (title, text string) {
 	case ev.Kind == nostr.KindApprovalRequested:
 		var request struct{ Message string }
 		_ = json.Unmarshal([]byte(ev.Content), &request) // the title is enough
-		return title, oneLine(lang.sprintf("Approval needed: %s", withoutMarkup(request.Message)), maxTextLength)
+		return title, oneLine(lang.sprintf("Approval needed: %s", request.Message), maxTextLength)
 	case hideText:
 		ev.Content = ""
 	case ev.Content == "" && ev.Tags.Count("q") > 0: // the recipient may be unable to read the quoted message

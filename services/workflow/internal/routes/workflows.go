@@ -29,7 +29,10 @@ func (s *server) handleWorkflows(m *httpapi.Mux) {
 
 func validate(_ context.Context, _ httpapi.Caller, source api.Verbatim[string]) (api.Validation, error) {
 	out := api.Validation{Problems: []api.Problem{}}
-	_, err := workflow.Parse(string(source))
+	d, err := workflow.Parse(string(source))
+	if err == nil {
+		err = d.Unset()
+	}
 	if e, ok := errors.AsType[*workflow.Error](err); ok {
 		out.Problems = append(out.Problems, api.Problem{Line: e.Line, Column: e.Column, Message: e.Message})
 	}

@@ -37,6 +37,9 @@ func checkWorkflow(env command.Env, path string) (*workflow.Definition, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := definition.Unset(); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
 	for _, warning := range definition.Warnings() {
 		env.Notef("warning: %s: %s", path, warning)
 	}

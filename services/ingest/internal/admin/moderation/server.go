@@ -16,8 +16,11 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
 
-// Handle registers the NIP-86 methods that change a community.
-func (s *Store) Handle(m *httpapi.Mux) { m.Handle(api.ApplyManagement, s.manage) }
+// Handle registers the NIP-86 methods that change a community, and api.GetOwnBan.
+func (s *Store) Handle(m *httpapi.Mux) {
+	m.Handle(api.ApplyManagement, s.manage)
+	m.Handle(api.GetOwnBan, s.getOwnBan)
+}
 
 func (s *Store) manage(
 	ctx context.Context, c httpapi.Caller, body api.Verbatim[api.ManagementCall],

@@ -99,6 +99,10 @@ func forwardsMessages(d *workflow.Definition) bool {
 // saveForOwner executes kind 30620, whether a person or a bot has signed it. A bot's token cannot publish that kind.
 // The relay signs it for the person in the origin, who has called api.MoveWorkflow.
 func saveForOwner(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, error) {
+	// Nothing may keep an owner from stopping a stored workflow, or from replacing its secrets.
+	if err := s.definition.Unset(); err != nil && s.definition.Enabled && tx.Event.Tags.Count("rotate-secrets") == 0 {
+		return policy.Invalid(err.Error()), nil
+	}
 	byBot, err := tx.IsBot(ctx, tx.Actor)
 	if err != nil {
 		return policy.Verdict{}, err
@@ -187,6 +191,10 @@ func (s save) giveToBot(ctx context.Context, tx *txn.Tx, row inChannelRow, by no
 			"must be set again"
 	}
 	response["workflow_id"] = s.id.String()
-	s.warn(response, nil)
+	var warnings []string
+	if cleared {
+		warnings = append(warnings, "its previous owner's unfinished runs will be canceled")
+	}
+	s.warn(response, warnings)
 	return policy.Response(response), s.store(ctx, tx, tx.Event, row.Key, row.ChannelID, stored)
 }
