@@ -17,7 +17,7 @@ steps:
     action: request_approval
     from: any
     prevent_self_approval: true
-    message: Deploy **checkout 2.4.0** to production?
+    message: Deploy checkout 2.4.0 to production?
     timeout: 3d
   - id: rollout
     name: Roll out

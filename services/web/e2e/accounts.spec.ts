@@ -6,6 +6,7 @@ import type { TokenList } from "../src/relay/schema";
 import { check } from "./check";
 import { psql } from "./cluster";
 import {
+  abandonDialog,
   button,
   chooseFromMenu,
   composer,
@@ -143,7 +144,7 @@ test("a member creates an API token for one channel @tour", async ({ owner, newP
     );
   const token = await field(page, "Token").inputValue();
   expect([await post(token, "general"), await post(token, "random")]).toEqual([true, false]);
-  await page.keyboard.press("Escape");
+  await abandonDialog(page);
   await expect(page.getByRole("row", { name: "digest" }).first()).toContainText("Post messages");
   await check(page, "sessions-with-token", "digest");
 });

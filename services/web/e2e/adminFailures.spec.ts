@@ -5,7 +5,18 @@ import { Client } from "../demo/client";
 import { Kind } from "../src/relay/events";
 import { check } from "./check";
 import { startProvider } from "./company";
-import { button, chooseFromMenu, field, join, link, openAdmin, openAs, submitDialog, test } from "./fixtures";
+import {
+  abandonDialog,
+  button,
+  chooseFromMenu,
+  field,
+  join,
+  link,
+  openAdmin,
+  openAs,
+  submitDialog,
+  test,
+} from "./fixtures";
 import { general, withSam } from "./team";
 
 const unavailable = (route: Route) => route.fulfill({ status: 503 });
@@ -39,7 +50,7 @@ test("a bot and a token whose responses were lost are listed", async ({ owner, n
     await field(page, "Name").fill(name);
     await button(page, submit).click();
     await expect(page.getByRole("alert")).toContainText("cannot be reached");
-    await page.keyboard.press("Escape");
+    await abandonDialog(page);
     await expect(page.getByRole("dialog")).toBeHidden();
     await expect(page.getByRole("group", { name: "Deploy" })).toContainText(name);
   }
@@ -59,7 +70,7 @@ test("a form's error ends with a change, and outlives its dialog", async ({ owne
   await page.route("**/api/groups", (route) => void held.push(route), { times: 1 });
   await button(page, "Create group").click();
   await expect.poll(() => held.length).toBe(1);
-  await page.keyboard.press("Escape");
+  await abandonDialog(page);
   await expect(page.getByRole("dialog")).toBeHidden();
   await held[0]?.abort();
   await expect(page.getByRole("alert")).toContainText("cannot be reached");

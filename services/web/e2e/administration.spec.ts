@@ -3,6 +3,7 @@ import { expect, type Page } from "@playwright/test";
 import { Client } from "../demo/client";
 import { Kind, now } from "../src/relay/events";
 import {
+  abandonDialog,
   act,
   button,
   chooseFromMenu,
@@ -58,7 +59,7 @@ test("a community owner manages a member's channel", async ({ owner, newPage }) 
     await field(member, "Name").fill("Lounge");
     await button(member, "Create channel").click();
     await expect(member.getByRole("dialog").getByRole("alert")).toContainText("already has this name");
-    await member.keyboard.press("Escape");
+    await abandonDialog(member);
   });
 
   await test.step("assign a role in the sorted and filtered member list", async () => {

@@ -1,6 +1,7 @@
 import { expect } from "@playwright/test";
 import { Kind } from "../src/relay/events";
 import {
+  abandonDialog,
   button,
   chooseFromMenu,
   field,
@@ -35,7 +36,7 @@ test("an admin creates a bot, and moves a webhook and a workflow to it", async (
   await button(dialog, "Create token").click();
   const token = await field(dialog, "Token").inputValue();
   const baseUrl = await field(dialog, "Base URL for Slack’s libraries").inputValue();
-  await page.keyboard.press("Escape");
+  await abandonDialog(page);
   await expect(section).toContainText(/Post messages.*Find people by email address/);
 
   await openScreen(page, "Workflows");
@@ -62,7 +63,7 @@ test("an admin creates a bot, and moves a webhook and a workflow to it", async (
   const url = await field(dialog, "Webhook URL").inputValue();
   await expect(owner.callWebhook(hook.url, { text: "Old" })).rejects.toThrow("no such webhook");
   await owner.callWebhook(url, { text: "New" });
-  await page.keyboard.press("Escape");
+  await abandonDialog(page);
 
   await owner.callWebhook(`${baseUrl}chat.postMessage`, { token, channel: "#deploys", text: "Shipped" });
   await expect(message(page, "Shipped")).toContainText(/^Deploy\s*Bot/);

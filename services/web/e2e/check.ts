@@ -7,11 +7,13 @@ import { expect, type Page } from "@playwright/test";
 import { expectUnclippedOnPhone, inPseudoLocale } from "./pseudoLocale";
 
 const desktop = { width: 1360, height: 820 };
+const narrow = { width: 390, height: 820 };
 const variants = [
   { name: "light", colorScheme: "light", viewport: desktop },
   { name: "dark", colorScheme: "dark", viewport: desktop },
-  { name: "phone", colorScheme: "light", viewport: { width: 390, height: 820 } },
+  { name: "phone", colorScheme: "light", viewport: narrow },
 ] as const;
+const darkPhone = { name: "phone-dark", colorScheme: "dark", viewport: narrow } as const;
 
 const directory = process.env.SCREENSHOTS;
 
@@ -23,7 +25,9 @@ export async function check(page: Page, screen: string, readyText: string) {
   }
   const original = page.viewportSize() ?? desktop;
   const selected = Buffer.from(screen).reduce((sum, byte) => sum + byte, 0) % variants.length;
-  for (const { name, colorScheme, viewport } of variants.filter((_, i) => directory || i === selected)) {
+  for (const { name, colorScheme, viewport } of directory
+    ? [...variants, darkPhone]
+    : variants.slice(selected, selected + 1)) {
     await page.setViewportSize(viewport);
     await page.emulateMedia({ colorScheme });
     await expect(page.locator("html")).toHaveAttribute("data-mantine-color-scheme", colorScheme);

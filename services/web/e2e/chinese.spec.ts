@@ -232,3 +232,28 @@ test("the app starts in English if its catalog fails to load", async ({ owner, n
   await expectLanguage(page, "en");
   await expect.poll(() => storedLanguage(owner)).toBe("zh-Hans");
 });
+
+test("the relay's refusals of a form are explained in Chinese", async ({ owner, newPage }) => {
+  const page = await openAs(await newPage(chinese), owner);
+  const alert = page.getByRole("dialog").getByRole("alert");
+  await button(page, zh("New channel")).click();
+  for (const [name, reason] of [
+    ["general", "Another channel already has this name."],
+    [" ", "Enter a name."],
+  ] as const) {
+    await page.locator("input[name=name]").fill(name);
+    await button(page, zh("Create channel")).click();
+    await expect(alert).toHaveText(zh(reason));
+  }
+  await page.reload();
+  await chooseFromMenu(page.getByTitle(zh("Account")), new RegExp(`^${zh("Notifications")}`));
+  for (const [values, reason] of [
+    [{ start: "22:00", end: "22:00" }, /开始和结束时间/],
+    [{ end: "07:00", zone: "Mars" }, /无法识别此时区/],
+    [{ zone: "UTC", keywords: "x" }, /^关键词须为 2 到 \d+ 个字符。$/],
+  ] as const) {
+    for (const [name, value] of Object.entries(values)) await page.locator(`input[name=${name}]`).fill(value);
+    await button(page, zh("Save preferences")).click();
+    await expect(alert).toHaveText(reason);
+  }
+});

@@ -5,6 +5,7 @@ import { seed } from "../demo/seed";
 import { Kind } from "../src/relay/events";
 import { approveAs, signInAs, startProvider } from "./company";
 import {
+  abandonDialog,
   act,
   button,
   chooseFromMenu,
@@ -37,7 +38,7 @@ async function dismiss(page: Page, name: string) {
   const dialog = page.getByRole("dialog");
   await expect(dialog).toBeVisible();
   await inspect(page, name);
-  await button(dialog, "Close").click();
+  await abandonDialog(page);
   await expect(dialog).toBeHidden();
 }
 

@@ -187,6 +187,13 @@ export async function submitDialog(page: Page, name: string, values: Record<stri
   await expect(button(dialog, name)).toBeHidden();
 }
 
+/** Closes the top dialog, and gives up any typed text or uncopied secret in it. */
+export async function abandonDialog(page: Page) {
+  await button(page.getByRole("dialog"), "Close").click();
+  const discard = button(page.getByRole("dialog"), "Discard");
+  if (await discard.isVisible()) await discard.press("Enter");
+}
+
 /** Opens a screen from the sidebar's More menu. */
 export const openScreen = (page: Page, name: string) =>
   chooseFromMenu(button(page.getByRole("navigation"), "More"), name);

@@ -1,6 +1,7 @@
 import { expect } from "@playwright/test";
 import { Kind } from "../src/relay/events";
 import {
+  abandonDialog,
   button,
   chooseFromMenu,
   composer,
@@ -35,7 +36,7 @@ test("a group's members follow it into a channel and are mentioned with it", asy
   await expect(button(dialog, "Revoke")).toBeVisible();
   await button(dialog, "Revoke").click();
   await expect(button(dialog, "Revoke")).toBeHidden();
-  await page.keyboard.press("Escape");
+  await abandonDialog(page);
 
   await link(page, "studio").click();
   await chooseFromMenu(button(page, "Channel menu"), "Linked groups");

@@ -7,7 +7,7 @@ import { checkout, push } from "../demo/repository";
 import { type Event, Kind, now } from "../src/relay/events";
 import type { RunList } from "../src/relay/schema";
 import { check } from "./check";
-import { button, chooseFromMenu, field, openAs, submitDialog, test } from "./fixtures";
+import { abandonDialog, button, chooseFromMenu, field, openAs, submitDialog, test } from "./fixtures";
 
 const h = "ops";
 const definition = (on: string) =>
@@ -149,7 +149,7 @@ test("the agents' page shows what may have happened", async ({ owner, newPage })
   await field(dialog, "Name").fill("Scout");
   await button(dialog, "Add agent").click();
   await expect.soft(dialog.getByRole("alert")).toContainText("may have worked");
-  await button(dialog, "Close").click();
+  await abandonDialog(page);
 
   await chooseFromMenu(button(page, "Manage Scout"), "New token");
   await button(dialog, "Replace token").click();

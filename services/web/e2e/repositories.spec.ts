@@ -3,7 +3,17 @@ import { expect } from "@playwright/test";
 import { type Commit, checkout, push } from "../demo/repository";
 import { Kind } from "../src/relay/events";
 import { check } from "./check";
-import { button, field, link, message, openAs, openScreen, submitDialog, test } from "./fixtures";
+import {
+  abandonDialog,
+  button,
+  field,
+  link,
+  message,
+  openAs,
+  openScreen,
+  submitDialog,
+  test,
+} from "./fixtures";
 
 test("a member creates a repository, pushes to it and reads it @tour", async ({ owner, newPage }) => {
   const priya = await owner.addMember("Priya Nair");
@@ -59,7 +69,7 @@ test("a member creates a repository, pushes to it and reads it @tour", async ({ 
   await page.getByRole("option", { name: "#shop" }).click();
   await button(page, "Create").click();
   await expect(page.getByRole("dialog").getByRole("alert")).toContainText("already have");
-  await page.keyboard.press("Escape");
+  await abandonDialog(page);
   await owner.publish(Kind.RemoveUser, { h: "shop", p: priya.pubkey });
   await link(page, "Takes payments").click();
   await expect(page.getByText("Repository not found")).toBeVisible();

@@ -4,6 +4,7 @@ import { Kind } from "../src/relay/events";
 import { keySuffix } from "../src/state/namesakes";
 import { check } from "./check";
 import {
+  abandonDialog,
   act,
   button,
   chooseFromMenu,
@@ -154,7 +155,7 @@ test("the operator screens are accessible", async ({ operator, newPage }) => {
   await field(page, "Owner's public key").fill(operator.pubkey);
   await button(page, "Create community").click();
   await expect(page.getByRole("alert")).toContainText("This host is the operator view's.");
-  await page.keyboard.press("Escape");
+  await abandonDialog(page);
   await link(page, "Services").click();
   await expect(page.getByRole("row", { name: "gateway Healthy" })).toHaveCount(2);
   await expect(page.getByRole("main")).toContainText(/Events per second\d/);

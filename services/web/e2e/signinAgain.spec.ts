@@ -9,7 +9,17 @@ import {
   signInAs,
   startProvider,
 } from "./company";
-import { button, chooseFromMenu, field, openAdmin, openAs, originOf, submitDialog, test } from "./fixtures";
+import {
+  abandonDialog,
+  button,
+  chooseFromMenu,
+  field,
+  openAdmin,
+  openAs,
+  originOf,
+  submitDialog,
+  test,
+} from "./fixtures";
 import { startPushService } from "./pushService";
 
 const secretOf = (page: Page): Promise<string> =>
@@ -88,7 +98,7 @@ test("an admin with an old session signs in again, and the action finishes @tour
     await expect(page.getByRole("alert")).toContainText("you did not sign in again");
     await expect(field(page, "Reason")).toHaveValue("Typed before the prompt");
     await expect(button(page, "Offboard")).toBeFocused();
-    await page.keyboard.press("Escape");
+    await abandonDialog(page);
   });
 
   await test.step("an event is sent again, but not for another person", async () => {

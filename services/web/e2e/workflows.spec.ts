@@ -3,7 +3,17 @@ import { expect, type Page } from "@playwright/test";
 import type { Client } from "../demo/client";
 import { Kind, now } from "../src/relay/events";
 import { check } from "./check";
-import { button, field, link, message, openAs, openScreen, submitDialog, test } from "./fixtures";
+import {
+  abandonDialog,
+  button,
+  field,
+  link,
+  message,
+  openAs,
+  openScreen,
+  submitDialog,
+  test,
+} from "./fixtures";
 
 const h = "ops";
 const post = "steps:\n  - id: a\n    action: send_message\n    text: Hello\n";
@@ -82,6 +92,7 @@ test("the list and the page show what stops a workflow @tour", async ({ owner, n
   await expect(status(page)).toContainText(String(new Date(Date.now() - 9 * 3600_000).getUTCFullYear() + 1));
   await check(page, "workflow-schedule", "Next run");
   await button(page, "Disable").click();
+  await submitDialog(page, "Disable workflow");
   await expect(status(page)).toContainText("Disabled in its definition");
   await button(page, "Enable").click();
   await expect(button(page, "Run")).toBeVisible();
@@ -107,7 +118,7 @@ test("a webhook workflow shows its URL, and replaces a lost secret @tour", async
   const takeSecret = async () => {
     const secret = await field(dialog, "Webhook secret").inputValue();
     await check(page, "workflow-secrets", "shown only once");
-    await page.keyboard.press("Escape");
+    await abandonDialog(page);
     await expect(dialog).toBeHidden();
     return secret;
   };

@@ -1,6 +1,7 @@
 import { expect } from "@playwright/test";
 import { replica, run } from "./cluster";
 import {
+  abandonDialog,
   act,
   button,
   composer,
@@ -28,7 +29,7 @@ test("two users join, chat, approve a run and moderate", async ({ owner, newPage
     await button(alice, "Invite people").click();
     await submitDialog(alice, "Create link");
     await join(bob, await field(alice, "Invite link").inputValue(), "Bob");
-    await button(alice, "Close").click();
+    await abandonDialog(alice);
     await expect(alice.getByRole("row", { name: "Bob" }).getByLabel("Online")).toBeVisible();
     await button(bob, "More").click();
     await expect(bob.getByRole("menuitem", { name: /People|Admin/ })).toHaveText(["People"]);

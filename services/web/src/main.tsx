@@ -63,10 +63,9 @@ function start() {
         <Router hook={useHashLocation}>
           <Boundary>
             <SignInAgain />
-            <Dialogs>
-              <Notifications position="top-center" />
-              <App signingIn={signingIn} />
-            </Dialogs>
+            <Dialogs />
+            <Notifications position="top-center" />
+            <App signingIn={signingIn} />
           </Boundary>
         </Router>
       </SWRConfig>

@@ -1,9 +1,9 @@
 import { Button, Group, Text } from "@mantine/core";
-import { modals } from "@mantine/modals";
 import { Link } from "wouter";
 import { t, tRich } from "../i18n";
 import { me, useSession } from "../relay/session";
 import { useProfile } from "../state/people";
+import { modals } from "../ui/modals";
 
 /** Leads to the ways back into an account. Every screen that could end in a second account has it. */
 export function LostKeyButton() {

@@ -48,7 +48,7 @@ function NewToken() {
   if (token) {
     return (
       <Stack>
-        <CopyField label={t("Token")} value={token.token ?? ""} />
+        <CopyField label={t("Token")} value={token.token ?? ""} once />
         <Text c="dimmed">
           {t("It is shown only once and expires {time}.", { time: formatDateTime(token.expires_at) })}
         </Text>

@@ -1,5 +1,4 @@
 import { Button, Group, SimpleGrid, Stack, TextInput } from "@mantine/core";
-import { modals } from "@mantine/modals";
 import { SmilePlus } from "lucide-react";
 import { useState } from "react";
 import { t, tContext } from "../i18n";
@@ -10,6 +9,7 @@ import { ActionButton, Form, wrappingButton } from "../ui/actions";
 import { EmojiPicker } from "../ui/EmojiPicker";
 import { StatusEmoji } from "../ui/emoji";
 import { formatRecent } from "../ui/format";
+import { modals } from "../ui/modals";
 import { dayAt, daysToMonday, readTime, TimeField } from "../ui/TimeField";
 
 const suggestions = () => [

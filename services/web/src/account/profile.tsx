@@ -1,6 +1,5 @@
 import { Button, Group, Menu, Stack, Text, UnstyledButton } from "@mantine/core";
 import { useForceUpdate, useInterval } from "@mantine/hooks";
-import { modals } from "@mantine/modals";
 import { Clock, Ellipsis } from "lucide-react";
 import { npubEncode } from "nostr-tools/nip19";
 import { useState } from "react";
@@ -15,6 +14,7 @@ import { usePresence } from "../state/presence";
 import { useStatus } from "../state/status";
 import { ActionButton, CopyField, IconButton, openDialog } from "../ui/actions";
 import { describeUntil, StatusLine } from "../ui/emoji";
+import { modals } from "../ui/modals";
 import { Avatar, Person } from "../ui/people";
 import { roleLabel } from "../ui/roles";
 import { openEditProfile } from "./editProfile";

@@ -164,7 +164,7 @@ function openNewToken(bot: Bot) {
         t("Copy the token now"),
         <Stack>
           {t("It is shown only once, and does not expire.")}
-          <CopyField label={t("Token")} value={token} />
+          <CopyField label={t("Token")} value={token} once />
           <CopyField label={t("Base URL for Slack’s libraries")} value={relayUrl("slack/api/")} />
         </Stack>,
       );

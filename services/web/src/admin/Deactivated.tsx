@@ -122,9 +122,10 @@ function Actions({ ban }: { ban: Restriction }) {
 
 function Consequences({ ban, isOwner }: { ban: Restriction; isOwner: boolean }) {
   const isAgent = Boolean(useOwner(ban.pubkey));
+  const isBot = useProfile(ban.pubkey).shown?.bot;
   const isClosed = useCommunity().data?.limitation?.restricted_writes;
-  // An agent and the visitor of an open community have access without a role.
-  const needsRole = !ban.role && !isAgent && (isClosed || Boolean(ban.rank));
+  // An agent, a bot and the visitor of an open community have access without a role.
+  const needsRole = !ban.role && !isAgent && !isBot && (isClosed || Boolean(ban.rank));
   const roles = isOwner ? ["guest", "member", "admin"] : ["guest", "member"];
   return (
     <>

@@ -150,7 +150,7 @@ export function openInvite() {
       openDialog(
         t("Share this link"),
         <>
-          <CopyField label={t("Invite link")} value={invite.url} />
+          <CopyField label={t("Invite link")} value={invite.url} once />
           <Text c="dimmed" mt="sm">
             {t("It is shown only once and expires {time}.", { time: formatDateTime(invite.expires_at) })}
           </Text>

@@ -138,7 +138,7 @@ function MissingProfile({ role }: { role?: string }) {
     <Text size="xs" c="dimmed" pl={34} style={{ whiteSpace: "normal" }}>
       {role === "owner"
         ? t("Has no profile. This is usually the key of the server's operator.")
-        : t("Has not set a name yet.")}
+        : t("Has not set a name yet. On a new server, this can be the key of its command line.")}
     </Text>
   );
 }

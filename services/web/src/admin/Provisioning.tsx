@@ -84,7 +84,7 @@ function Tokens() {
       </Async>
       {created?.token ? (
         <>
-          <CopyField label={t("Token")} value={created.token} />
+          <CopyField label={t("Token")} value={created.token} once />
           <Text size="xs" c="dimmed">
             {t(
               "Copy it now, because it is not shown again. It works only while you are an owner and have access.",

@@ -1,5 +1,4 @@
 import { Checkbox, Stack, Text, TextInput } from "@mantine/core";
-import { modals } from "@mantine/modals";
 import { useState } from "react";
 import { shownLanguage, t, tContext, tRich } from "../i18n";
 import { api, reload, useApi } from "../relay/http";
@@ -8,6 +7,7 @@ import { keySuffix } from "../state/namesakes";
 import { useMyRole } from "../state/people";
 import { Form, openDialog, showSuccess } from "../ui/actions";
 import { humanize } from "../ui/format";
+import { modals } from "../ui/modals";
 import { Outdated } from "../ui/Outdated";
 import { roleInSentence } from "../ui/roles";
 import { Async } from "../ui/states";

@@ -1,42 +1,41 @@
 import "./canvas.css";
 import { Button, Group, Text } from "@mantine/core";
-import { modals } from "@mantine/modals";
 import { Lock, NotebookText } from "lucide-react";
-import { useEffect, useRef, useState } from "react";
+import { useEffect, useMemo, useRef, useState } from "react";
 import { Link } from "wouter";
 import { maxTextLength, TextEditor } from "../chat/composer/TextEditor";
 import { RichText } from "../chat/content/RichText";
 import { Audience } from "../chat/members/Audience";
 import { t, tRich } from "../i18n";
 import { codeOf } from "../relay/errors";
-import { authorOf, type Event, isHex32, Kind, now, oldestFirst } from "../relay/events";
-import { nonceTag, query } from "../relay/http";
-import { sign } from "../relay/session";
+import { authorOf, type Event, isHex32, Kind } from "../relay/events";
+import { query } from "../relay/http";
 import { submit, subscribe } from "../relay/socket";
-import { type Channel, channelPath, ensureJoined, useChannel, useChannelLoading } from "../state/channels";
+import { type Channel, channelPath, useChannel, useChannelLoading } from "../state/channels";
 import { canvasDraftId, type Draft, emptyDraft, useDraft } from "../state/drafts";
 import { sendMessage } from "../state/outbox";
-import { merge } from "../text/merge";
+import { cleanText, merge } from "../text/merge";
 import { ActionButton, openDialog, showError } from "../ui/actions";
 import { useChannelLabel } from "../ui/ChannelLabel";
 import { askAboutConflicts } from "../ui/conflicts";
 import { formatDateTime } from "../ui/format";
 import { Page } from "../ui/layout";
+import { modals } from "../ui/modals";
 import { Name, PersonBadge } from "../ui/people";
 import { Empty, Loading } from "../ui/states";
 import { confirmDiscard } from "../ui/useUnsavedGuard";
+import { fetchNewest, newer, newestFilter, signVersion, versionOf } from "./store";
 import { TaskText } from "./TaskText";
+import { applyTicks, type Tick } from "./tasks";
+import { saveTick, useTicks } from "./ticks";
 import { Versions } from "./Versions";
-
-const newer = (shown: Event | null | undefined, event: Event) =>
-  shown && oldestFirst(shown, event) > 0 ? shown : event;
 
 /** Follows the newest version of a canvas. It is undefined while loading, and null if there is none. */
 function useCanvas(channel: string) {
   const [canvas, setCanvas] = useState<Event | null>();
   useEffect(() => {
     const close = subscribe({
-      filters: [{ kinds: [Kind.Canvas], "#h": [channel], limit: 1 }],
+      filters: [newestFilter(channel)],
       onEvent: (event) => setCanvas((shown) => newer(shown, event)),
       onStart: () => setCanvas((shown) => shown ?? null),
       onRevoked: () => setCanvas(null),
@@ -44,9 +43,9 @@ function useCanvas(channel: string) {
     return () => void close();
   }, [channel]);
   const reload = async () => {
-    const [newest] = await query({ kinds: [Kind.Canvas], "#h": [channel], limit: 1 });
-    setCanvas(newest ?? null);
-    return newest ?? null;
+    const newest = await fetchNewest(channel);
+    setCanvas(newest);
+    return newest;
   };
   return { canvas, setCanvas, reload };
 }
@@ -74,8 +73,6 @@ const maxAttempts = 4;
 
 type Edit = Pick<Draft, "text" | "base">;
 
-const versionOf = (canvas?: Event | null) => canvas?.id ?? "none";
-
 /** Returns the text of a version. It is empty if the version has been deleted. */
 async function textOf(version: string): Promise<string> {
   const [event] = isHex32(version) ? await query({ kinds: [Kind.Canvas], ids: [version] }) : [];
@@ -89,6 +86,8 @@ function Document({ channel }: { channel: Channel }) {
   const [draft, update] = useDraft(canvasDraftId(channel.id));
   const [busy, setBusy] = useState(false);
   const [picked, setPicked] = useState<Event>();
+  const ticks = useTicks(channel.id);
+  const ticked = useMemo(() => applyTicks(canvas?.content ?? "", ticks).text, [canvas, ticks]);
   const version = versionOf(canvas);
   const outdated = draft.base !== version;
   const empties = Boolean(canvas?.content.trim()) && !draft.text.trim();
@@ -96,13 +95,13 @@ function Document({ channel }: { channel: Channel }) {
   const back = () => setPicked(undefined);
 
   const store = async (text: string, replaced = canvas) => {
-    await ensureJoined(channel).catch(console.warn); // most open channels also accept non-members' events
-    const tags = [["h", channel.id], ["expected-revision", versionOf(replaced)], nonceTag()];
-    const saved = await sign(Kind.Canvas, tags, text, Math.max(now(), (replaced?.created_at ?? 0) + 1));
+    const saved = await signVersion(channel, text, replaced);
     await submit(saved);
     setCanvas((shown) => newer(shown, saved));
     return saved;
   };
+  const onTick = (tick: Tick) =>
+    canvas && saveTick(channel, canvas, tick, (next) => setCanvas((shown) => newer(shown, next)));
   const storeWithoutDraft = (text: string) =>
     store(text).catch(async (error) => {
       if (codeOf(error) !== "stale_version") throw error;
@@ -119,15 +118,15 @@ function Document({ channel }: { channel: Channel }) {
   /** Saves an edit on top of a version, unless the user must first choose between conflicting lines. */
   const mergeInto = async (current: Event | null | undefined, edit: Edit) => {
     const base = versionOf(current);
-    const parts =
-      edit.base === base ? [edit.text] : merge(edit.text, await textOf(edit.base), current?.content ?? "");
-    if (parts.some((part) => typeof part !== "string")) {
+    const theirs = current?.content ?? "";
+    const parts = merge(edit.text, edit.base === base ? theirs : await textOf(edit.base), theirs);
+    const merged = cleanText(parts);
+    if (merged === undefined) {
       return askAboutConflicts(parts, t("Save canvas"), (text) => {
         update(() => ({ text, base }));
         return save({ text, base }, current);
       });
     }
-    const merged = parts.join("");
     if (merged.length > maxTextLength) throw new Error(t("This canvas is too long."));
     const saved = await store(merged, current);
     // The user may have typed more in the meantime, into a text that lacks the merged changes.
@@ -181,7 +180,7 @@ function Document({ channel }: { channel: Channel }) {
         {t("Messages")}
       </Button>
       {canvas !== undefined && !editor && !picked && !channel.archived && (
-        <Button size="xs" onClick={() => update(() => ({ text: canvas?.content ?? "", base: version }))}>
+        <Button size="xs" onClick={() => update(() => ({ text: ticked, base: version }))}>
           {t("Edit canvas")}
         </Button>
       )}
@@ -234,8 +233,9 @@ function Document({ channel }: { channel: Channel }) {
           )}
           {(!editor || (outdated && !busy)) && (
             <Version
-              canvas={canvas}
-              save={editor || channel.archived ? undefined : storeWithoutDraft}
+              canvas={canvas && { ...canvas, content: ticked }}
+              isSaving={ticks.length > 0}
+              onTick={editor || channel.archived ? undefined : onTick}
               onVersions={openVersions}
             />
           )}
@@ -247,12 +247,13 @@ function Document({ channel }: { channel: Channel }) {
 
 interface VersionProps {
   canvas: Event | null;
-  /** Saves the text after a task was ticked. Without it, the tasks are read-only. */
-  save?(text: string): Promise<unknown>;
+  isSaving?: boolean;
+  /** Without it, the tasks are read-only. */
+  onTick?(tick: Tick): void;
   onVersions(): void;
 }
 
-function Version({ canvas, save, onVersions }: VersionProps) {
+function Version({ canvas, isSaving, onTick, onVersions }: VersionProps) {
   const empty = (
     <Empty icon={NotebookText} title={t("This canvas is empty")}>
       {t("Keep the channel's notes, links and decisions here. Everyone in the channel can edit them.")}
@@ -260,7 +261,7 @@ function Version({ canvas, save, onVersions }: VersionProps) {
   );
   if (!canvas) return empty;
   const text = canvas.content;
-  const body = save ? <TaskText text={text} save={save} /> : <RichText text={text} />;
+  const body = onTick ? <TaskText text={text} onTick={onTick} /> : <RichText text={text} />;
   const author = (
     <>
       <Name pubkey={authorOf(canvas)} bare /> <PersonBadge pubkey={authorOf(canvas)} />
@@ -274,6 +275,16 @@ function Version({ canvas, save, onVersions }: VersionProps) {
           {text.trim()
             ? tRich("Edited by {author} on {time}", { author, time })
             : tRich("Emptied by {author} on {time}", { author, time })}
+        </Text>
+        {/* It keeps its space, so that the tasks below do not move between two clicks. */}
+        <Text
+          size="xs"
+          data-tone="warn"
+          flex="none"
+          ml="auto"
+          style={{ visibility: isSaving ? undefined : "hidden" }}
+        >
+          {t("Saving…")}
         </Text>
         <Button size="xs" variant="default" flex="none" onClick={onVersions}>
           {t("Versions")}

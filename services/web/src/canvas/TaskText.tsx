@@ -1,10 +1,10 @@
-import { useRef } from "react";
+import { useEffect, useLayoutEffect, useRef, useState } from "react";
 import { RichText } from "../chat/content/RichText";
 import { t } from "../i18n";
 import type { Markup } from "../text/markup";
 import { showError } from "../ui/actions";
 import { parseInWorker } from "../ui/workers";
-import { boxPositions, labelBoxes, withBox } from "./tasks";
+import { boxPositions, isTicked, labelBoxes, type Tick, withBox } from "./tasks";
 
 /** Replaces the character that starts a task with a checkbox. */
 function addCheckbox(task: Element): HTMLInputElement {
@@ -19,42 +19,61 @@ function addCheckbox(task: Element): HTMLInputElement {
   return box;
 }
 
-/** Returns text with its tasks in the state of their checkboxes. */
-async function withBoxes(text: string, boxes: HTMLInputElement[]) {
+/** Returns where the boxes of a text's tasks are. */
+async function findBoxes(text: string) {
   const markup = await new Promise<Markup | null>((resolve) =>
     parseInWorker({ text: labelBoxes(text), references: [], syntax: "markdown" }, resolve),
   );
-  const positions = boxPositions(markup?.html ?? "");
-  if (positions.length !== boxes.length)
-    throw new Error(t("This task cannot be ticked here. Edit the canvas instead."));
-  return positions.reduce(
-    (result, position, index) => withBox(result, position, Boolean(boxes[index]?.checked)),
-    text,
+  return boxPositions(markup?.html ?? "");
+}
+
+/** Reports whether two texts differ at most in the boxes at some positions. */
+function isSameExcept(positions: number[], a: string, b: string) {
+  const cleared = (text: string) =>
+    positions.reduce((rest, position) => withBox(rest, position, false), text);
+  return (
+    cleared(a) === cleared(b) &&
+    positions.every((position) => /^\[[ xX]\]$/.test(b.slice(position, position + 3)))
   );
 }
 
-/** Markdown whose tasks can be ticked. A tick is undone if save fails. */
-export function TaskText({ text, save }: { text: string; save(text: string): Promise<unknown> }) {
-  // Each save draws the text again, which would lose a keyboard user's place.
+/** Markdown whose tasks can be ticked. A tick alone keeps the elements, so that it cannot swallow the next click. */
+export function TaskText({ text, onTick }: { text: string; onTick(tick: Tick): void }) {
+  const [drawn, setDrawn] = useState<{ text: string; positions?: number[] }>({ text });
+  if (text !== drawn.text && !isSameExcept(drawn.positions ?? [], drawn.text, text)) setDrawn({ text });
+  const [boxes, setBoxes] = useState<HTMLInputElement[]>([]);
+  const found = useRef<Promise<number[]>>(undefined);
+  useEffect(() => {
+    const base = drawn.text;
+    found.current = base.match(/\[[ xX]\]/) ? findBoxes(base) : undefined;
+    void found.current?.then((positions) =>
+      setDrawn((latest) => (latest.text === base ? { text: base, positions } : latest)),
+    );
+  }, [drawn.text]);
+  useLayoutEffect(() => {
+    if (drawn.positions?.length !== boxes.length) return;
+    for (const [index, box] of boxes.entries()) box.checked = isTicked(text, drawn.positions[index] ?? 0);
+  }, [text, drawn, boxes]);
+
+  // Another change draws the text again, which would lose a keyboard user's place.
   const focused = useRef(-1);
-  const latestSave = useRef(save);
-  latestSave.current = save;
+  const latestOnTick = useRef(onTick);
+  latestOnTick.current = onTick;
   const addCheckboxes = (container: HTMLElement) => {
-    const boxes = [...container.querySelectorAll(".task")].map(addCheckbox);
-    if (document.activeElement === document.body) boxes[focused.current]?.focus({ preventScroll: true });
+    const added = [...container.querySelectorAll(".task")].map(addCheckbox);
+    setBoxes(added);
+    if (document.activeElement === document.body) added[focused.current]?.focus({ preventScroll: true });
     container.onchange = async ({ target }) => {
       const box = target as HTMLInputElement;
-      const saveOverThisVersion = latestSave.current;
-      focused.current = boxes.indexOf(box);
-      for (const each of boxes) each.disabled = true;
-      try {
-        await saveOverThisVersion(await withBoxes(text, boxes));
-      } catch (error) {
-        box.checked = !box.checked;
-        for (const each of boxes) each.disabled = false;
-        showError(error);
-      }
+      const ticked = box.checked;
+      const index = added.indexOf(box);
+      focused.current = index;
+      const positions = await found.current;
+      const position = positions?.length === added.length ? positions[index] : undefined;
+      if (position !== undefined) return latestOnTick.current({ base: drawn.text, position, ticked });
+      box.checked = !ticked;
+      showError(t("This task cannot be ticked here. Edit the canvas instead."));
     };
   };
-  return <RichText text={text} onRender={addCheckboxes} />;
+  return <RichText text={drawn.text} onRender={addCheckboxes} />;
 }

@@ -2,7 +2,7 @@
 
 import { Button } from "@mantine/core";
 import { Phone, PhoneOff } from "lucide-react";
-import { useEffect, useState } from "react";
+import { useEffect, useEffectEvent, useState } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { t, tContext, tRich } from "../i18n";
 import { isEnabled } from "../notifications/device";
@@ -43,36 +43,50 @@ function stops(event: Event, call: Event): boolean {
 }
 
 export function Ring() {
-  const [call, setCall] = useState<Event>();
-  // The call's alert reloads the preferences, which can end a pause.
-  const silent = useAccount(() => isSilent(preferences(), now()));
-  const channel = call && tagValue(call, "h");
-  const answered = useCall((current) => current.channel === channel);
+  const [calls, setCalls] = useState<Event[]>([]);
   useEffect(
     () =>
       onChannelEvent((event) =>
-        setCall((call) => {
-          if (rings(event)) return event;
-          return call && stops(event, call) ? undefined : call;
+        setCalls((calls) => {
+          const isNew = rings(event);
+          const isOver = (call: Event) =>
+            isNew ? tagValue(call, "h") === tagValue(event, "h") : stops(event, call);
+          if (!isNew && !calls.some(isOver)) return calls;
+          return [...calls.filter((call) => !isOver(call)), ...(isNew ? [event] : [])];
         }),
       ),
     [],
   );
+  return calls.map((call, index) => (
+    <Call
+      key={call.id}
+      call={call}
+      chimes={index === 0}
+      onEnd={() => setCalls((all) => all.filter(({ id }) => id !== call.id))}
+    />
+  ));
+}
+
+function Call({ call, chimes, onEnd }: { call: Event; chimes: boolean; onEnd(): void }) {
+  // The call's alert reloads the preferences, which can end a pause.
+  const silent = useAccount(() => isSilent(preferences(), now()));
+  const channel = tagValue(call, "h");
+  const answered = useCall((current) => current.channel === channel);
+  const end = useEffectEvent(onEnd);
   useEffect(() => {
-    if (!call) return;
-    if (answered) return setCall(undefined);
+    const timeout = setTimeout(() => end(), answered ? 0 : ringSeconds * 1000);
+    return () => clearTimeout(timeout);
+  }, [answered]);
+  useEffect(() => {
+    if (!chimes || answered) return;
     const play = () => !isSilent(preferences(), now()) && isEnabled("sound") && chime(tune);
     play();
     const repeat = setInterval(play, repeatMs);
-    const timeout = setTimeout(() => setCall(undefined), ringSeconds * 1000);
-    return () => {
-      clearInterval(repeat);
-      clearTimeout(timeout);
-    };
-  }, [call, answered]);
-  if (!call || !channel || silent) return null;
+    return () => clearInterval(repeat);
+  }, [chimes, answered]);
+  if (answered || silent) return null;
   const refuse = () => {
-    setCall(undefined);
+    onEnd();
     decline(call).catch(showError);
   };
   const answer = () => {
@@ -80,7 +94,7 @@ export function Ring() {
     void join(channel, () => huddleOf(call));
   };
   return (
-    <section key={call.id} className="huddle" aria-label={t("Incoming call")}>
+    <section className="huddle" aria-label={t("Incoming call")}>
       <Avatar pubkey={call.pubkey} size={28} />
       <p className="huddle-caller" role="alert">
         {tRich("{name} is calling", { name: <Name pubkey={call.pubkey} /> })}

@@ -27,9 +27,9 @@ export function anchorToPointer(list: HTMLElement) {
     scroller.scrollTop = top;
   };
 
-  /** Without a pointer, a list that is not scrolled keeps its own place, which a banner above it would change. */
+  /** Without a pointer, a list that is not scrolled stays at its top, also when a banner appears above it. */
   const chooseAnchor = () => {
-    if (pointerY === undefined && scroller.scrollTop === 0) return list;
+    if (pointerY === undefined && scroller.scrollTop === 0) return undefined;
     const y = pointerY ?? scroller.getBoundingClientRect().top;
     return [...list.querySelectorAll(anchors)].find((each) => each.getBoundingClientRect().bottom > y);
   };

@@ -1,4 +1,3 @@
-import { modals } from "@mantine/modals";
 import { t } from "../i18n";
 import { now } from "../relay/events";
 import { sleep } from "../relay/retry";
@@ -7,6 +6,7 @@ import { onMutesChange, syncLevels } from "../state/mute";
 import { isSilent, preferences, useAccount } from "../state/notifications";
 import { onReturn } from "../state/refresh";
 import { openDialog } from "../ui/actions";
+import { modals } from "../ui/modals";
 import { reportActivity } from "./activity";
 import { syncLanguage } from "./language";
 import { closeOffer } from "./Offer";

@@ -1,5 +1,4 @@
 import { Button, Divider, Group, SegmentedControl, Stack, Text, TextInput } from "@mantine/core";
-import { modals } from "@mantine/modals";
 import { useEffect, useState } from "react";
 import { encode } from "uqr";
 import { t, tContext } from "../i18n";
@@ -7,6 +6,7 @@ import { relayUrl } from "../relay/http";
 import { signIn } from "../relay/session";
 import { CopyField, Form, showSuccess } from "../ui/actions";
 import { describeError } from "../ui/format";
+import { modals } from "../ui/modals";
 import { Loading } from "../ui/states";
 import { pair, parseCode } from "./session";
 

@@ -15,6 +15,7 @@ import { Async, Empty } from "../ui/states";
 import { middlewares } from "../ui/theme";
 import { Changes } from "./Changes";
 import { History } from "./Commits";
+import { Dropped } from "./Dropped";
 import { Files } from "./Files";
 import { type Repo, repoPath, viewPath } from "./paths";
 import { Settings } from "./Settings";
@@ -110,7 +111,7 @@ function Views({ at, segments, summary }: RepositoryProps & { summary: Summary }
   const head = view === "compare" ? path || ref : ref;
   const isEmpty = summary.branches.length + summary.tags.length === 0;
   const historyTabs = [
-    { label: t("Commits"), views: ["commits", "commit"], to: viewPath(at, "commits", head) },
+    { label: t("Commits"), views: ["commits", "commit", "dropped"], to: viewPath(at, "commits", head) },
     { label: t("Compare"), views: ["compare"], to: repoPath(at, "compare", main, head) },
   ];
   const tabs = [
@@ -131,7 +132,7 @@ function Views({ at, segments, summary }: RepositoryProps & { summary: Summary }
       ))}
     </nav>
   );
-  if (view === "settings" || isEmpty) {
+  if (view === "settings" || (isEmpty && view !== "dropped")) {
     return (
       <>
         {nav}
@@ -156,8 +157,14 @@ function Views({ at, segments, summary }: RepositoryProps & { summary: Summary }
               </Link>
             ))}
           </nav>
+          {view === "commits" && (
+            <Button component={Link} to={repoPath(at, "dropped")} size="xs" variant="default" ml="auto">
+              {t("Dropped commits")}
+            </Button>
+          )}
         </Group>
       )}
+      {view === "dropped" && <Dropped at={at} />}
       {view === "files" && <Files key={key} at={at} revision={ref} path={path} />}
       {view === "commits" && <History key={key} at={at} revision={ref} path={path} />}
       {view === "commit" && <Changes key={key} at={at} head={ref} />}

@@ -31,9 +31,8 @@ function unsaved(): Record<string, Level> {
 /** Sets a channel's level on all of the user's devices. */
 export async function setLevel(channel: string, level: Level) {
   await savePreferences({ channels: { ...unsaved(), [channel]: level } });
-  // The event also tells the other tabs. Some signers cannot encrypt it.
-  if (mutes.get(channel) !== (level === "none"))
-    await mutes.set(channel, level === "none").catch(console.warn);
+  // The event makes the other devices load the levels, so it is sent for any level. Some signers cannot encrypt it.
+  await mutes.set(channel, level === "none").catch(console.warn);
 }
 
 /** Loads the preferences, and gives the relay the mutes that another app has changed. */

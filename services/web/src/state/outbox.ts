@@ -5,7 +5,6 @@ import { useShallow } from "zustand/shallow";
 import { claims } from "../relay/claims";
 import { Rejection } from "../relay/errors";
 import { now, tagValue } from "../relay/events";
-import { isTransient } from "../relay/http";
 import { type Attachment, imetaTag, withAttachmentLinks, withFile } from "../relay/media";
 import { me, sign } from "../relay/session";
 import { isOnline, onOnline, submit } from "../relay/socket";
@@ -16,7 +15,7 @@ import { unhideConversation } from "./hidden";
 import { loadMentionTags, type MentionText } from "./mentions";
 import { acknowledge, loadedRows } from "./messages";
 import { type Entry, holderOf, keyPrefix, type Message, OutboxQueue } from "./outboxQueue";
-import { endTransfer, handOver, runTransfers, transfersOf, useTransfers } from "./uploads";
+import { endTransfer, handOver, resumeTransfers, runTransfers, transfersOf, useTransfers } from "./uploads";
 
 /** A message that is sent within this time is never pointed out as unsent. */
 const overdueMs = 2000;
@@ -72,12 +71,12 @@ export function syncOutbox() {
   outbox.takeOver();
   onOnline(() => {
     outbox.flush();
-    void runTransfers(messageTransfers().filter(({ error }) => error && isTransient(error)));
+    void resumeTransfers();
   });
   addEventListener("storage", ({ key }) => key?.startsWith(keyPrefix) && outbox.flush());
   addEventListener("focus", outbox.takeOver);
   addEventListener("beforeunload", (event) => {
-    if (messageTransfers().length > 0) event.preventDefault();
+    if (useTransfers.getState().length > 0) event.preventDefault();
   });
 }
 

@@ -15,10 +15,9 @@ export const withoutMarkup = (text: string) =>
  */
 export function previewOf(row: Event): string {
   if (row.kind === Kind.HuddleStarted) return t("Started a huddle");
-  const text =
-    row.kind === Kind.ApprovalRequested
-      ? t("Approval needed: {message}", { message: String(parseObject(row.content).message) })
-      : withoutCardLinks(row.content, row);
+  if (row.kind === Kind.ApprovalRequested)
+    return t("Approval needed: {message}", { message: String(parseObject(row.content).message) });
+  const text = withoutCardLinks(row.content, row);
   if (!text && (row.content || quotedId(row))) return t("Shared a message");
   return withoutMarkup(text)
     .replace(/https?:\/\/[\w.:/#%-]*\w/g, (address) => (linkedId(address) ? t("linked message") : address))

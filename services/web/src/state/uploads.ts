@@ -1,13 +1,15 @@
 // This tab's unfinished uploads. They continue on every screen.
 
 import { create } from "zustand";
+import { isTransient } from "../relay/http";
 import { type Attachment, upload } from "../relay/media";
+import { isOnline } from "../relay/socket";
 
 /** The draft, edit or unsent message that waits for a file. */
 interface Receiver {
   id: string;
   onUploaded(file: Attachment): void;
-  /** Without it, a failed transfer stays listed with its error. */
+  /** Reports a refusal. Without it, and after any other failure, the transfer stays listed with its error. */
   onFailed?(file: File, error: unknown): void;
 }
 
@@ -18,6 +20,8 @@ export interface Transfer {
   /** From 0 to 1. */
   progress: number;
   error?: unknown;
+  /** It failed without a connection, and starts again with the next one. */
+  isPaused?: boolean;
   controller: AbortController;
   confirmOriginal(file: File): Promise<boolean>;
 }
@@ -49,7 +53,11 @@ async function run(transfer: Transfer) {
   const [result] = await Promise.allSettled([upload(file, options)]);
   // The transfer may have been handed over or canceled in the meantime.
   const receiver = useTransfers.getState().find((other) => other.id === id)?.receiver;
-  if (result.status === "rejected" && !receiver?.onFailed) return change(transfer, { error: result.reason });
+  if (result.status === "rejected") {
+    const error: unknown = result.reason;
+    if (isTransient(error) && !isOnline()) return change(transfer, { isPaused: true, progress: 0 });
+    if (isTransient(error) || !receiver?.onFailed) return change(transfer, { error });
+  }
   endTransfer(transfer);
   if (result.status === "rejected") receiver?.onFailed?.(file, result.reason);
   else receiver?.onUploaded(result.value);
@@ -57,9 +65,15 @@ async function run(transfer: Transfer) {
 
 /** Runs new or failed transfers one at a time, which keeps the order of the files. */
 export async function runTransfers(transfers: Transfer[]) {
-  for (const transfer of transfers) change(transfer, { error: undefined, progress: 0 });
+  for (const transfer of transfers) change(transfer, { error: undefined, isPaused: false, progress: 0 });
   for (const transfer of transfers) await run(transfer).catch(console.warn);
 }
+
+/** Runs the transfers again that a network failure has stopped. */
+export const resumeTransfers = () =>
+  runTransfers(
+    useTransfers.getState().filter(({ error, isPaused }) => isPaused || (error && isTransient(error))),
+  );
 
 /** Uploads files. confirmOriginal is called for each photo or video whose metadata cannot be removed. */
 export function startTransfers(

@@ -1,5 +1,5 @@
 import { MultiSelect, Select, type SelectProps } from "@mantine/core";
-import { useState } from "react";
+import { type KeyboardEvent, useState } from "react";
 import { t } from "../i18n";
 import type { User } from "../relay/schema";
 import { me } from "../relay/session";
@@ -20,6 +20,17 @@ function usePersonOptions(source: Source<User>, search: string, picked: string[]
     .filter(({ pubkey }) => !exclude.includes(pubkey) && !picked.includes(pubkey))
     .slice(0, maxOptions);
   return [...matches, ...people.filter(({ pubkey }) => picked.includes(pubkey))].map(option);
+}
+
+/** Makes Enter pick the only match. While there are several or none, Enter must not submit the form without it. */
+function pickOnEnter(event: KeyboardEvent<HTMLInputElement>) {
+  const input = event.currentTarget;
+  const list = document.getElementById(input.getAttribute("aria-controls") ?? "");
+  if (event.key !== "Enter" || !input.value || !list || list.querySelector("[data-combobox-selected]"))
+    return;
+  event.preventDefault();
+  const options = list.querySelectorAll<HTMLElement>("[role=option]");
+  if (options.length === 1) options[0]?.click();
 }
 
 interface Props extends Omit<SelectProps, "data" | "onChange"> {
@@ -43,6 +54,7 @@ export function PersonSelect({ source = everybody, exclude = [], onChange, ...pr
         setPicked(pubkey ?? "");
         onChange?.(pubkey ?? "");
       }}
+      onKeyDown={pickOnEnter}
       searchable
       {...props}
     />
@@ -78,6 +90,7 @@ export function PeopleField({ source = everybody, exclude = [me()], initial = []
         setPicked(keys);
         setOpen(false);
       }}
+      onKeyDown={pickOnEnter}
       searchable
       hidePickedOptions
       data-autofocus

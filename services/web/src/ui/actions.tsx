@@ -1,5 +1,4 @@
 import { ActionIcon, Button, type ButtonProps, CopyButton, Stack, Text, TextInput } from "@mantine/core";
-import { modals } from "@mantine/modals";
 import { notifications } from "@mantine/notifications";
 import { Check, Copy, type LucideIcon } from "lucide-react";
 import { type ComponentProps, Fragment, type PropsWithChildren, type ReactNode, useState } from "react";
@@ -8,6 +7,7 @@ import { t } from "../i18n";
 import { Boundary } from "./Boundary";
 import { ClickGuard } from "./ClickGuard";
 import { describeError } from "./format";
+import { modals } from "./modals";
 
 export const showError = (error: unknown) =>
   void notifications.show({ color: "red", title: describeError(error), message: "" });
@@ -76,20 +76,26 @@ interface FormProps extends PropsWithChildren {
 export function Form({ submit, button, irreversible, onSubmit, children }: FormProps) {
   const Guard = irreversible ? ClickGuard : Fragment;
   const [state, setState] = useState<{ busy?: boolean; error?: string }>({});
+  const [isTyped, setIsTyped] = useState(false);
   const run = async (form: HTMLFormElement) => {
     const data = new FormData(form);
     setState({ busy: true });
     try {
       await onSubmit((name) => String(data.get(name) ?? "").trim());
+      setIsTyped(false);
       setState({});
     } catch (error) {
       setState({ error: describeError(error) });
-      if (!form.isConnected) showError(error); // the user has not waited for the result
+      if (!form.offsetParent) showError(error); // the user has not waited for the result
     }
   };
   return (
     <form
-      onChange={() => state.error && setState({})}
+      data-unsaved={isTyped ? "text" : undefined}
+      onChange={({ target }) => {
+        if (!target.matches("select, [type=checkbox], [type=radio]")) setIsTyped(true);
+        if (state.error) setState({});
+      }}
       onSubmit={(event) => {
         event.preventDefault();
         void run(event.currentTarget);
@@ -122,27 +128,24 @@ interface FormDialog extends Pick<FormProps, "submit" | "onSubmit"> {
   destructive?: boolean;
 }
 
-/** Opens a form in a dialog, which closes when onSubmit succeeds. */
+/** Opens a form in a dialog, which closes when onSubmit succeeds. It returns the dialog's ID. */
 export function openForm({ title, body, submit, destructive, onSubmit }: FormDialog) {
   const submitAndClose = async (field: Fields) => {
     await onSubmit(field);
     modals.close(id);
   };
-  // A stray click beside the dialog must not discard what the user has typed.
-  const keepOpen = () => modals.updateModal({ modalId: id, closeOnClickOutside: false });
   const id: string = openDialog(
     title,
-    <div onChange={keepOpen}>
-      <Form
-        submit={submit}
-        button={destructive ? { color: "red.9" } : {}}
-        irreversible={destructive}
-        onSubmit={submitAndClose}
-      >
-        {body}
-      </Form>
-    </div>,
+    <Form
+      submit={submit}
+      button={destructive ? { color: "red.9" } : {}}
+      irreversible={destructive}
+      onSubmit={submitAndClose}
+    >
+      {body}
+    </Form>,
   );
+  return id;
 }
 
 export function CopyIcon({ value }: { value: string }) {
@@ -155,14 +158,18 @@ export function CopyIcon({ value }: { value: string }) {
   );
 }
 
-/** A read-only value with a copy button. */
-export function CopyField({ label, value }: { label: string; value: string }) {
+/** A read-only value with a copy button. The dialog of a secret that is shown once asks before it is lost. */
+export function CopyField({ label, value, once }: { label: string; value: string; once?: boolean }) {
+  const [copied, setCopied] = useState<string>();
   return (
     <TextInput
       readOnly
       label={label}
       value={value}
+      data-unsaved={once && copied !== value ? "secret" : undefined}
       rightSection={<CopyIcon value={value} />}
+      rightSectionProps={{ onClick: () => setCopied(value) }}
+      onCopy={() => setCopied(value)}
       onFocus={(event) => event.target.select()}
     />
   );

@@ -1,6 +1,6 @@
 import { Radio, Stack, Text } from "@mantine/core";
 import { t } from "../i18n";
-import type { Conflict } from "../text/merge";
+import { type Conflict, joinParts } from "../text/merge";
 import { openForm } from "./actions";
 
 function Passage({ side, label, text }: { side: keyof Conflict; label: string; text: string }) {
@@ -55,7 +55,7 @@ export function askAboutConflicts(
     onSubmit: (field) => {
       const chosen = (conflict: Conflict) =>
         conflict[field(`conflict-${conflicts.indexOf(conflict)}`) as keyof Conflict];
-      void save(parts.map((part) => (typeof part === "string" ? part : chosen(part))).join(""));
+      void save(joinParts(parts.map((part) => (typeof part === "string" ? part : chosen(part)))));
     },
   });
 }

@@ -49,6 +49,9 @@ function outlines(limit: number) {
     accounts_stranded: t("People's accounts would be left at the old provider. Move them first."),
     limit_reached: limit ? t("The limit is {limit, number}.", { limit }) : t("A limit has been reached."),
     too_large: t("This is too large."),
+    metadata_not_removed: t(
+      "The relay cannot remove the location from this file. Convert it to JPEG or MP4 first.",
+    ),
     unprocessable: file,
     origin_failed: file,
     unavailable: t("The relay is not available right now. Try again in a moment."),
@@ -70,9 +73,6 @@ function explanations(): Record<Exclude<Code, Worded>, string> {
     rate_limited: t("You are doing this too often. Wait a moment, and try again."),
     upload_too_slow: t("The upload was too slow. Check your connection, and try again."),
     unsupported_type: t("Files of this type cannot be used here."),
-    metadata_not_removed: t(
-      "The relay cannot remove the location from this file. Convert it to JPEG or MP4 first.",
-    ),
     unknown_parameter: outdated,
     unknown_route: outdated,
     method_not_allowed: outdated,

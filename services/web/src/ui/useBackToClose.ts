@@ -22,7 +22,7 @@ function onTraversal() {
   const leftOverlay = history.state === underlay && location.href === overlayUrl;
   noteEntry();
   if (leftOverlay && closers.size === 0) history.back();
-  for (const close of closers) close();
+  for (const close of [...closers]) close(); // one may open another dialog, which must stay
 }
 
 /** Calls close when the user goes back or forward while open is true. */

@@ -23,9 +23,9 @@ function intercept(event: HashChangeEvent, onDiscard: () => void) {
   });
 }
 
-/** Calls discard if the user agrees to lose their unsaved changes. */
+/** Calls discard if the user agrees to lose their unsaved changes. It returns the question's ID. */
 export function confirmDiscard(discard: () => void) {
-  openForm({
+  return openForm({
     title: t("Discard your changes?"),
     body: t("They have not been saved."),
     submit: t("Discard"),

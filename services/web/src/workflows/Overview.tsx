@@ -11,7 +11,7 @@ import { Status } from "../ui/states";
 import { maybeReplaced } from "../ui/unconfirmed";
 import { MoveToBot, useManagesForBot } from "./bot";
 import { describeStop, triggerLabel } from "./labels";
-import { fetchLatest, hasSecrets, reloadWorkflows, stopOf, type Workflow } from "./model";
+import { fetchLatest, hasSecrets, reloadWorkflows, useStop, type Workflow } from "./model";
 import { hookUrl, saveWorkflow } from "./save";
 import { withEnabled } from "./source";
 
@@ -23,7 +23,7 @@ interface Props {
 
 /** Shows a workflow's trigger, or that it starts no runs. */
 export function WorkflowBadge({ workflow, status }: Props) {
-  const stop = stopOf(workflow, status);
+  const stop = useStop(workflow, status);
   if (!stop) return <Status tone="info">{triggerLabel(workflow.trigger.on)}</Status>;
   return stop === "disabled" || stop === "off" ? (
     <Status>{t("Disabled")}</Status>
@@ -32,13 +32,13 @@ export function WorkflowBadge({ workflow, status }: Props) {
   );
 }
 
-function confirmDisable({ id, name }: Workflow) {
+function confirmDisable({ name }: Workflow, consequences: string, disable: () => Promise<unknown>) {
   openForm({
     title: t("Disable {name}?", { name }),
-    body: t("Its unfinished runs will be canceled. It starts no more until an admin enables it."),
+    body: consequences,
     submit: t("Disable workflow"),
     destructive: true,
-    onSubmit: () => api("POST /workflows/{id}/disable", { path: { id } }).then(reloadWorkflows),
+    onSubmit: disable,
   });
 }
 
@@ -60,7 +60,7 @@ function Controls({ workflow, status }: Required<Props>) {
   const channel = useChannel(workflow.channel);
   const isAdmin = useManages(channel);
   const forBot = useManagesForBot(workflow);
-  const stop = stopOf(workflow, status);
+  const stop = useStop(workflow, status);
   // Saving vouches for the definition, so a revoked session's needs a look in the editor first.
   const maySave = (forBot || event.pubkey === me()) && !status.revoked && !status.owner_lacks_access;
   const save = (source: string, revision = event, rotate = false) =>
@@ -73,6 +73,19 @@ function Controls({ workflow, status }: Required<Props>) {
   };
   const resume = () => api("POST /workflows/{id}/enable", { path: { id } }).then(reloadWorkflows);
   const turn = (on: boolean) => () => save(withEnabled(event.content, on));
+  const suspend = () => api("POST /workflows/{id}/disable", { path: { id } }).then(reloadWorkflows);
+  const disable = () =>
+    isAdmin
+      ? confirmDisable(
+          workflow,
+          t("Its unfinished runs will be canceled. It starts no more until an admin enables it."),
+          suspend,
+        )
+      : confirmDisable(
+          workflow,
+          t("Its unfinished runs will be canceled. It starts no more until you enable it."),
+          turn(false),
+        );
   const enable =
     stop === "disabled" ? isAdmin && !channel?.archived && resume : stop === "off" && maySave && turn(true);
   return (
@@ -82,15 +95,10 @@ function Controls({ workflow, status }: Required<Props>) {
           <ActionButton action={enable}>{t("Enable")}</ActionButton>
         </ClickGuard>
       )}
-      {isAdmin && (!stop || stop === "access") && (
-        <Button size="xs" variant="default" onClick={() => confirmDisable(workflow)}>
+      {(isAdmin ? !stop || (stop === "access" && !status.disabled) : !stop && maySave) && (
+        <Button size="xs" variant="default" onClick={disable}>
           {t("Disable")}
         </Button>
-      )}
-      {!isAdmin && !stop && maySave && (
-        <ClickGuard>
-          <ActionButton action={turn(false)}>{t("Disable")}</ActionButton>
-        </ClickGuard>
       )}
       {maySave && hasSecrets(workflow) && (
         <Button size="xs" variant="default" onClick={() => confirmRotation(rotate)}>
@@ -103,7 +111,7 @@ function Controls({ workflow, status }: Required<Props>) {
 
 /** Says whether, when and how a workflow starts, and offers to change that. */
 export function Overview({ workflow, status }: Props) {
-  const stop = stopOf(workflow, status);
+  const stop = useStop(workflow, status);
   return (
     <Stack component="section" aria-label={t("Status")} gap="xs">
       <Group gap="xs" mih={30}>

@@ -13,7 +13,7 @@ import {
 import { Fragment, type PropsWithChildren } from "react";
 import useSWR from "swr";
 import { Link } from "wouter";
-import { Decision } from "../chat/content/Approval";
+import { Decision, Question } from "../chat/content/Approval";
 import { t, tContext, tRich } from "../i18n";
 import { Kind, now, parseObject } from "../relay/events";
 import { api, query, useApi } from "../relay/http";
@@ -24,7 +24,6 @@ import { openForm } from "../ui/actions";
 import { ChannelLabel } from "../ui/ChannelLabel";
 import { formatDateTime, formatDuration } from "../ui/format";
 import { Heading } from "../ui/layout";
-import { Markdown } from "../ui/Markdown";
 import { Name } from "../ui/people";
 import { Async, Status, type Tone } from "../ui/states";
 import { actionLabel, describeFailure, triggerLabel } from "./labels";
@@ -112,7 +111,7 @@ export function RunView({ workflow, id, mine }: { workflow: Workflow; id: string
           )}
           <ol className="steps">
             {stepsOf(workflow, run).map((step) => (
-              <Step key={step.id} {...step} shownError={run.error_message}>
+              <Step key={step.id} {...step} shownError={run.error_message} continuesAt={run.continues_at}>
                 {step.result?.status === "waiting_approval" && (
                   <PendingApproval channel={workflow.channel} runPath={path} step={step.id} />
                 )}
@@ -132,6 +131,8 @@ interface StepProps extends PropsWithChildren {
   result?: StepResult;
   /** The run's error, which the step does not repeat. */
   shownError?: string;
+  /** When the step that waits continues. */
+  continuesAt?: number;
 }
 
 /** Shows the outputs that say more than the step's status does. */
@@ -164,16 +165,19 @@ function Outputs({ output }: { output: Record<string, unknown> }) {
   );
 }
 
-function Step({ id, name, action, result, shownError, children }: StepProps) {
+function Step({ id, name, action, result, shownError, continuesAt, children }: StepProps) {
   const output = result?.output ?? {};
   const refusal = output.approved === false ? String(output.status) : undefined; // denied or expired
   const { icon: Icon, tone, label } = appearance(refusal ?? result?.status);
   const attempts = result?.attempts ?? 0;
+  const time = result?.status === "waiting" && continuesAt && formatDateTime(continuesAt);
   const facts = [
     action && actionLabel(action),
     label,
     result?.started_at && formatDuration((result.completed_at ?? now()) - result.started_at),
-    attempts > 1 && t("{count, plural, one {# attempt} other {# attempts}}", { count: attempts }),
+    attempts > (time ? 0 : 1) &&
+      t("{count, plural, one {# attempt} other {# attempts}}", { count: attempts }),
+    time && (attempts > 0 ? t("Next attempt: {time}", { time }) : t("Continues: {time}", { time })),
   ];
   return (
     <li>
@@ -188,7 +192,7 @@ function Step({ id, name, action, result, shownError, children }: StepProps) {
           </Text>
         </div>
         {result?.error && result.error !== shownError && !refusal && (
-          <Text data-tone="bad">{describeFailure(result.error)}</Text>
+          <Text data-tone="bad">{describeFailure(result.error, result.error_code)}</Text>
         )}
         <Outputs output={output} />
         {children}
@@ -219,7 +223,7 @@ function PendingApproval(key: ApprovalKey) {
       <Async result={useSWR(key, fetchApproval)}>
         {(approval) => (
           <>
-            <Markdown text={approval.message} />
+            <Question text={approval.message} />
             <Decision channel={key.channel} approval={approval} />
           </>
         )}

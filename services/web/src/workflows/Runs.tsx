@@ -16,7 +16,7 @@ import { Heading, Page } from "../ui/layout";
 import { Async, Empty } from "../ui/states";
 import { useManagesForBot } from "./bot";
 import { skipLabel } from "./labels";
-import { reloadWorkflows, runPollMs, stopOf, useStatuses, type Workflow } from "./model";
+import { reloadWorkflows, runPollMs, useStatuses, useStop, type Workflow } from "./model";
 import { Overview, StatusError } from "./Overview";
 import { RunStatus, RunView } from "./RunView";
 
@@ -69,12 +69,13 @@ export function Runs({ workflow, selected }: { workflow: Workflow; selected?: st
   const mine = useManagesForBot(workflow) || workflow.event.pubkey === me();
   const { statusOf, error } = useStatuses([workflow]);
   const status = statusOf(workflow);
+  const stop = useStop(workflow, status);
   const actions = (
     <>
       <Button component={Link} to={`/workflows/${workflow.id}/edit`} size="xs" variant="default">
         {mine ? t("Edit") : t("Definition")}
       </Button>
-      {mine && !stopOf(workflow, status) && (
+      {mine && !stop && (
         <Button size="xs" leftSection={<Play />} onClick={() => openTrigger(workflow)}>
           {tContext("start a workflow", "Run")}
         </Button>

@@ -22,7 +22,7 @@ function openMove({ id, name, event }: Workflow) {
       <>
         <Text>
           {t(
-            "It resumes if it has stopped, and keeps its URL. The channel’s admins manage it. If it is another person’s, its stored secrets are deleted, and its signing secret is replaced.",
+            "It resumes if it has stopped, and keeps its URL. The channel’s admins manage it. If it is another person’s, its unfinished runs and their approval requests are canceled, its stored secrets are deleted, and its signing secret is replaced.",
           )}
         </Text>
         <BotSelect />

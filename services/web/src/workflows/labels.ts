@@ -49,7 +49,7 @@ export function skipLabel(reason: string): string {
   return labels[reason] ?? humanize(reason);
 }
 
-/** Words why a run or a step has failed. Only a run's failure has a code. */
+/** Words why a run or a step has failed. */
 export function describeFailure(message: string, code = ""): string {
   const sentences: Record<string, string> = {
     approval_denied: t("The request was denied."),
@@ -64,7 +64,16 @@ export function describeFailure(message: string, code = ""): string {
     workflow_disabled: t("The workflow was disabled, or changed its owner."),
   };
   const reason = describeError(code === "event_rejected" ? message.replace(/^[a-z-]+: /, "") : message);
-  return sentences[code] ?? withReason(t("The step failed."), reason);
+  const summaries: Record<string, string> = {
+    condition_error: t("The step's condition could not be evaluated."),
+    event_rejected: t("The relay refused what the step sent."),
+    invalid_command: t("The command had a mistake."),
+    secret_missing: t("A secret that the step needs is not set."),
+    secret_origin: t("A secret that the step needs is for another server."),
+    webhook_blocked: t("The relay may not call this address."),
+    webhook_failed: t("The call to the other server failed."),
+  };
+  return sentences[code] ?? withReason(summaries[code] ?? t("The step failed."), reason);
 }
 
 /** Words the relay's warning about a workflow that it has saved. */
@@ -75,6 +84,7 @@ export const describeWarning = (warning: string) =>
 export const describeStop = (stop: Stop): string =>
   ({
     revoked: t("The session that saved it was revoked. Its owner can check it, and save it again."),
+    bot: t("Its bot was deleted. An admin of the channel can move it to another bot."),
     disabled: t("Disabled by an admin."),
     access: t("Its owner can no longer post in the channel, or lacks the role that a step needs."),
     off: t("Disabled in its definition."),

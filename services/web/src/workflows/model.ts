@@ -1,9 +1,13 @@
+import { useEffect } from "react";
 import useSWR, { mutate } from "swr";
 import { parse } from "yaml";
 import { t } from "../i18n";
 import { type Event, Kind, tagValue } from "../relay/events";
 import { api, query, useApi } from "../relay/http";
+import { paced } from "../relay/pace";
 import type { WorkflowStatus } from "../relay/schema";
+import { subscribe } from "../relay/socket";
+import { useProfile } from "../state/people";
 
 export const runPollMs = 2000;
 const statusPollMs = 15_000;
@@ -49,7 +53,24 @@ export async function fetchLatest({ id, channel }: Workflow): Promise<Event | un
   return latest?.event;
 }
 
-export const useWorkflows = () => useSWR("workflows", () => fetchWorkflows());
+const reloads = paced(() => reloadWorkflows());
+
+/** Loads the workflows, and follows the saves in their channels. */
+export function useWorkflows() {
+  const result = useSWR("workflows", () => fetchWorkflows());
+  const channels = [...new Set(result.data?.map(({ channel }) => channel))].sort().join(" ");
+  useEffect(() => {
+    if (!channels) return;
+    const close = subscribe({
+      filters: [{ kinds: [Kind.Workflow], "#h": channels.split(" "), limit: 0 }],
+      onEvent: () => reloads.add(),
+      onGap: () => reloads.add(),
+      outlivesChannels: true,
+    });
+    return () => void close();
+  }, [channels]);
+  return result;
+}
 
 async function fetchStatuses([, ...ids]: string[]) {
   const statuses: WorkflowStatus[] = [];
@@ -74,9 +95,13 @@ export const reloadWorkflows = () =>
   mutate((key) => key === "workflows" || (Array.isArray(key) && key[0] === "workflow statuses"));
 
 /** Why a workflow starts no runs. An admin has disabled it, whereas its definition turns it off. */
-export type Stop = "revoked" | "disabled" | "access" | "off";
+export type Stop = "bot" | "revoked" | "disabled" | "access" | "off";
 
-export function stopOf({ enabled }: Workflow, status?: WorkflowStatus): Stop | undefined {
+export function useStop({ enabled, event }: Workflow, status?: WorkflowStatus): Stop | undefined {
+  // A deleted bot keeps its profile, but the relay no longer calls it a bot.
+  const { bot, shown } = useProfile(event.pubkey);
+  // Losing all access also revokes the owner's sessions, and such an owner cannot save the workflow again.
+  if (status?.revoked && status.owner_lacks_access) return bot && !shown?.bot ? "bot" : "access";
   if (status?.revoked) return "revoked";
   if (status?.disabled) return "disabled";
   if (status?.owner_lacks_access) return "access";

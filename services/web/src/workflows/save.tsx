@@ -48,8 +48,8 @@ export function showSaved(
       <Stack>
         {t("They are shown only once.")}
         {webhook_secret && <CopyField label={t("Webhook URL")} value={hookUrl(id)} />}
-        {webhook_secret && <CopyField label={t("Webhook secret")} value={webhook_secret} />}
-        {signing_secret && <CopyField label={t("Signing secret")} value={signing_secret} />}
+        {webhook_secret && <CopyField label={t("Webhook secret")} value={webhook_secret} once />}
+        {signing_secret && <CopyField label={t("Signing secret")} value={signing_secret} once />}
       </Stack>,
     );
   }

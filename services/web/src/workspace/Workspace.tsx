@@ -1,8 +1,8 @@
 import { Button, Text } from "@mantine/core";
-import { modals } from "@mantine/modals";
 import { notifications } from "@mantine/notifications";
 import { npubEncode } from "nostr-tools/nip19";
 import { useEffect } from "react";
+import useSWRImmutable from "swr/immutable";
 import { Redirect, Route, Switch } from "wouter";
 import { confirmSignOut } from "../account/AccountMenu";
 import { BackupReminder } from "../account/BackupReminder";
@@ -26,7 +26,7 @@ import { PauseNotice } from "../notifications/PauseNotice";
 import { freeImages } from "../relay/blobs";
 import { isClockError } from "../relay/clock";
 import { codeOf } from "../relay/errors";
-import { HttpError } from "../relay/http";
+import { api, HttpError } from "../relay/http";
 import { dropSession, me, onNewSession, relaySigns, useSession } from "../relay/session";
 import { connect, onOnline, useConnection } from "../relay/socket";
 import { announceReminder } from "../saved";
@@ -47,9 +47,10 @@ import { eraseProfiles } from "../state/savedProfiles";
 import { syncUnread, watchAhead, watchJoined } from "../state/unread";
 import { CopyField } from "../ui/actions";
 import { Boundary } from "../ui/Boundary";
-import { describeError } from "../ui/format";
+import { describeError, formatDateTime } from "../ui/format";
 import { Shell, Welcome } from "../ui/layout";
 import { lazy } from "../ui/lazy";
+import { modals } from "../ui/modals";
 import { Async, Loading } from "../ui/states";
 import { Browse } from "./Browse";
 import { ConnectionNotice } from "./ConnectionNotice";
@@ -235,10 +236,14 @@ function NoAccess({ reason }: { reason: unknown }) {
   const cause = ended
     ? t("Your session has ended.")
     : t("Your company needs to confirm that you still have access.");
-  const advice =
-    codeOf(reason) === "banned"
-      ? t("If you have a new key, sign out, and sign in with it. Otherwise, ask an admin.")
-      : t("If you have an invite link, open it in this browser.");
+  const isBanned = codeOf(reason) === "banned";
+  const banEnd = useSWRImmutable(isBanned && "own ban", () => api("GET /api/ban")).data?.ends_at;
+  const advice = isBanned
+    ? t("If you have a new key, sign out, and sign in with it. Otherwise, ask an admin.")
+    : t("If you have an invite link, open it in this browser.");
+  const refusal = banEnd
+    ? t("You are banned from this community until {time}.", { time: formatDateTime(banEnd) })
+    : describeError(reason);
   if (isClockError(reason)) {
     return (
       <Welcome
@@ -252,9 +257,9 @@ function NoAccess({ reason }: { reason: unknown }) {
   return (
     <Welcome
       title={lapsed ? t("Sign in to continue") : t("You don't have access")}
-      subtitle={lapsed ? cause : describeError(reason)}
+      subtitle={lapsed ? cause : refusal}
     >
-      {!lapsed && <Text ta="center">{advice}</Text>}
+      {!lapsed && !banEnd && <Text ta="center">{advice}</Text>}
       {/* A key from escrow that is refused for another reason may have been replaced. */}
       {company?.enabled && <CompanyButton link={!relaySigns() && (lapsed || !escrowed || !company.escrow)} />}
       <Button variant={company?.enabled ? "default" : "filled"} onClick={() => location.reload()}>

@@ -1,6 +1,5 @@
 import { Group, Kbd, Stack, Text } from "@mantine/core";
 import { useWindowEvent } from "@mantine/hooks";
-import { modals } from "@mantine/modals";
 import { Fragment } from "react";
 import { useRoute } from "wouter";
 import { openSearch } from "../chat/search/Search";
@@ -8,8 +7,10 @@ import { Switcher } from "../chat/search/Switcher";
 import { t } from "../i18n";
 import type { Channel } from "../state/channels";
 import { channelRoute, showScope } from "../state/links";
+import { levelOf } from "../state/mute";
 import { unreadIn } from "../state/unread";
 import { openDialog } from "../ui/actions";
+import { dismissAll } from "../ui/dismiss";
 import { shortcutOf } from "../ui/keys";
 import { useOnlyUnread, usePreviousChannelId, useSidebar } from "./sidebar";
 
@@ -38,13 +39,11 @@ const shortcuts = (): [action: string, keys: string][] => [
 
 const Jump = () => <Switcher previous={usePreviousChannelId()} />;
 
-export function openSwitcher() {
-  modals.closeAll();
-  openDialog(t("Jump to"), <Jump />);
-}
+export const openSwitcher = () => dismissAll(() => openDialog(t("Jump to"), <Jump />));
 
-export function openShortcuts() {
-  modals.closeAll();
+export const openShortcuts = () => dismissAll(showShortcuts);
+
+function showShortcuts() {
   openDialog(
     t("Keyboard shortcuts"),
     <Stack gap="xs">
@@ -72,7 +71,8 @@ export function useShortcuts() {
   const sections = useSidebar();
   const currentId = useRoute<{ id: string }>(channelRoute)[1]?.id; // it can be beside the inbox
   const step = (offset: number, unreadOnly = false) => {
-    const isActive = ({ id }: Channel) => id === currentId || unreadIn({ channel: id })?.unread;
+    const isActive = ({ id }: Channel) =>
+      id === currentId || unreadIn({ channel: id })?.[levelOf(id) === "none" ? "mentions" : "unread"];
     const shown = sections.flatMap(({ channels, occasional }) => [
       ...channels,
       ...occasional.filter(isActive),

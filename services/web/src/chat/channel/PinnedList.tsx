@@ -1,5 +1,4 @@
 import { Anchor, Group, Stack, Text } from "@mantine/core";
-import { modals } from "@mantine/modals";
 import { Pin } from "lucide-react";
 import { useEffect, useMemo } from "react";
 import useSWR from "swr";
@@ -13,6 +12,7 @@ import { contextPath } from "../../state/links";
 import { openDialog } from "../../ui/actions";
 import { useCalendar } from "../../ui/calendar";
 import { formatRecent } from "../../ui/format";
+import { modals } from "../../ui/modals";
 import { Author } from "../../ui/people";
 import { Async, Empty } from "../../ui/states";
 import { MessageBody } from "../message/Message";

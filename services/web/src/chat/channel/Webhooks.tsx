@@ -170,7 +170,7 @@ function Credentials({ webhook, onDone }: { webhook: Webhook; onDone(): void }) 
           name: webhook.name,
         })}
       </Text>
-      <CopyField label={t("Webhook URL")} value={url} />
+      <CopyField label={t("Webhook URL")} value={url} once />
       <Divider label={t("For GitHub")} />
       <CopyField label={t("Payload URL")} value={url.replace(`/${secret}`, "")} />
       <CopyField label={tContext("of a GitHub webhook", "Secret")} value={secret} />

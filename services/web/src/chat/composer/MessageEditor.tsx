@@ -4,9 +4,9 @@ import { create } from "zustand";
 import { createJSONStorage, persist } from "zustand/middleware";
 import { t } from "../../i18n";
 import { type Event, Kind, now, tagsNamed } from "../../relay/events";
-import { attachmentTags, currentVersion, withAttachmentLinks } from "../../relay/media";
+import { type Attachment, attachmentTags, currentVersion, withAttachmentLinks } from "../../relay/media";
 import { me } from "../../relay/session";
-import { publish } from "../../relay/socket";
+import { publish, queryStored } from "../../relay/socket";
 import type { Channel } from "../../state/channels";
 import { emojiIn, emojiTag, loadEmojiTags } from "../../state/customEmoji";
 import { type Draft, emptyDraft, type UpdateDraft } from "../../state/drafts";
@@ -14,17 +14,37 @@ import { loadMentionTags, useMentions } from "../../state/mentions";
 import { linkedIds, quotedId } from "../../state/quotes";
 import { endTransfer, transfersOf } from "../../state/uploads";
 import { findReferences } from "../../text/markup";
+import { cleanText, merge } from "../../text/merge";
 import { showError } from "../../ui/actions";
+import { askAboutConflicts } from "../../ui/conflicts";
 import { focusMessageBox } from "../../ui/messageBox";
+import { confirmDiscard } from "../../ui/useUnsavedGuard";
 import { Card, CardWarning } from "../content/Card";
 import { syntaxOf, taggedPeople, useTagged } from "../content/RichText";
 import { withoutEmptyItem } from "./listItems";
 import { maxTextLength, TextEditor } from "./TextEditor";
 import { useUploads } from "./useUploads";
 
+type Version = ReturnType<typeof currentVersion>;
+
+interface Changes extends Partial<Draft> {
+  /** The version of the message that the user has changed. */
+  from?: Version;
+  /** Set once the changes have been merged with a newer edit. */
+  isMerged?: boolean;
+}
+
+const isIn = (files: Attachment[]) => (file: Attachment) => files.some(({ x }) => x === file.x);
+
+/** Returns their files, with those that mine has added to base or removed from it. */
+const mergeFiles = (mine: Attachment[], base: Attachment[], theirs: Attachment[]) => [
+  ...theirs.filter((file) => isIn(mine)(file) || !isIn(base)(file)),
+  ...mine.filter((file) => !isIn([...base, ...theirs])(file)),
+];
+
 /** The changes to each message that is being edited. They outlast a reload, and a row that scrolls away. */
 const useEdits = create(
-  persist<Record<string, Partial<Draft> | undefined>>(() => ({}), {
+  persist<Record<string, Changes | undefined>>(() => ({}), {
     name: "edits",
     storage: createJSONStorage(() => sessionStorage),
   }),
@@ -70,13 +90,16 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
   const initial = { ...emptyDraft, text, files, picked: findReferences(text, named, syntax) };
   const draft = { ...initial, ...useEdits((edits) => edits[id]) };
   const update: UpdateDraft = (change) =>
-    useEdits.setState((edits) => ({ [id]: { ...edits[id], ...change({ ...initial, ...edits[id] }) } }));
+    useEdits.setState((edits) => {
+      const changes = { text, files, from: { text, files }, ...edits[id] };
+      return { [id]: { ...changes, ...change({ ...initial, ...changes }) } };
+    });
   const mentions = useMentions(channel, draft, syntax);
   const uploads = useUploads({ input, draftId: id, draft, update });
   const content = withAttachmentLinks(withoutEmptyItem(draft.text), draft.files);
   const quote = quotedId(message);
   const canSave = Boolean(content || quote);
-  const removesFile = files.some((file) => !draft.files.some(({ x }) => x === file.x));
+  const removesFile = !(draft.from?.files ?? files).every(isIn(draft.files));
 
   useEffect(() => {
     if (focusKey !== id || !input.current) return;
@@ -93,6 +116,21 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
   const close = () => {
     focusMessageBox(input.current);
     end();
+  };
+
+  const cancel = () => (draft.from && draft.text !== draft.from.text ? confirmDiscard(close) : close());
+
+  /** Puts the user's changes on top of a version that was saved elsewhere. The user then saves again. */
+  const mergeWith = (theirs: Version, from: Version) => {
+    const apply = (text: string) => {
+      const files = mergeFiles(draft.files, from.files, theirs.files);
+      useEdits.setState((edits) => ({ [id]: { ...edits[id], text, files, from: theirs, isMerged: true } }));
+      input.current?.focus();
+    };
+    const parts = merge(draft.text, from.text, theirs.text);
+    const merged = cleanText(parts);
+    if (merged === undefined) askAboutConflicts(parts, t("Continue"), apply);
+    else apply(merged);
   };
 
   const save = async () => {
@@ -113,10 +151,15 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
     setBusy(true);
     focusMessageBox(input.current); // what is typed while the relay answers is the next message
     try {
-      const [mentioned, emoji] = await Promise.all([
+      const [mentioned, emoji, [newest]] = await Promise.all([
         known.pending ? loadMentionTags(known.pending) : known.tags,
         loadEmojiTags(content),
+        queryStored({ kinds: [Kind.MessageEdit], "#h": [channel.id], "#e": [message.id], limit: 1 }),
       ]);
+      const theirs = currentVersion(message, newest);
+      const from = draft.from ?? { text, files };
+      if (withAttachmentLinks(theirs.text, theirs.files) !== withAttachmentLinks(from.text, from.files))
+        return mergeWith(theirs, from);
       const tags = [
         ["h", channel.id],
         ["e", message.id],
@@ -126,12 +169,13 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
         ...tagsNamed(message, "syntax"),
         ...attachmentTags(message, draft.files),
       ];
-      await publish(Kind.MessageEdit, tags, content, Math.max(now(), current.created_at + 1));
+      await publish(Kind.MessageEdit, tags, content, Math.max(now(), (newest ?? message).created_at + 1));
       end();
     } catch (error) {
       showError(error);
+    } finally {
+      setBusy(false);
     }
-    setBusy(false);
   };
 
   return (
@@ -145,7 +189,7 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
       syntax={syntax}
       multiline={message.kind === Kind.ForumPost}
       onSubmit={save}
-      onKeyDown={({ key }: KeyboardEvent) => key === "Escape" && close()}
+      onKeyDown={({ key }: KeyboardEvent) => key === "Escape" && cancel()}
       onPaste={uploads.handlePaste}
       header={
         <>
@@ -156,6 +200,11 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
                 {t("An edit keeps the quoted message. To remove it, delete your message.")}
               </Text>
             </Box>
+          )}
+          {draft.isMerged && (
+            <Text role="alert" size="xs" data-tone="warn" p={4}>
+              {t("This message was edited elsewhere in the meantime. Check the merged text, and save again.")}
+            </Text>
           )}
           {uploads.list}
           {removesFile && (

@@ -1,14 +1,21 @@
 import { CloseButton, FileButton, Group, Progress, Text } from "@mantine/core";
-import { modals } from "@mantine/modals";
-import { FileText, Paperclip } from "lucide-react";
+import { FileText, Paperclip, RotateCw } from "lucide-react";
 import { type ClipboardEvent, type RefObject, useEffect, useEffectEvent, useRef } from "react";
 import { t } from "../../i18n";
 import { thumbnailOf, useImage } from "../../relay/blobs";
 import { type Attachment, nameOf, withFile } from "../../relay/media";
 import type { Draft, UpdateDraft } from "../../state/drafts";
-import { endTransfer, startTransfers, type Transfer, transfersOf, useTransfers } from "../../state/uploads";
+import {
+  endTransfer,
+  runTransfers,
+  startTransfers,
+  type Transfer,
+  transfersOf,
+  useTransfers,
+} from "../../state/uploads";
 import { Form, IconButton, showError } from "../../ui/actions";
 import { describeError } from "../../ui/format";
+import { modals } from "../../ui/modals";
 import { postponeReloadWhile } from "../../ui/reload";
 
 const paneSelector = "section:has(.composer)";
@@ -120,21 +127,18 @@ export function useUploads({ input, draftId, draft, update }: Options) {
         />
       ))}
       {transfers.map((transfer) => (
-        <Uploading key={transfer.id} transfer={transfer} onCancel={() => endTransfer(transfer)} />
+        <Uploading key={transfer.id} transfer={transfer} inDraft />
       ))}
     </Group>
   );
   return { busy: transfers.length > 0, button, list, handlePaste };
 }
 
-/** A file with the progress of its upload. */
-export function Uploading({
-  transfer: { file, progress },
-  onCancel,
-}: {
-  transfer: Transfer;
-  onCancel?(): void;
-}) {
+/** A file with the progress of its upload. In a draft, it can be canceled, and retried after a failure. */
+export function Uploading({ transfer, inDraft }: { transfer: Transfer; inDraft?: boolean }) {
+  const { file, progress, error, isPaused } = transfer;
+  const { name } = file;
+  const hasFailed = inDraft && Boolean(error);
   return (
     <div className="pending-file">
       <span className="icon-tile">
@@ -142,17 +146,29 @@ export function Uploading({
       </span>
       <div className="upload-progress">
         <Text size="xs" truncate>
-          {file.name}
+          {name}
         </Text>
-        <Progress
-          size="sm"
-          mt={4}
-          value={Math.round(progress * 100)}
-          aria-label={t("Uploading {name}", { name: file.name })}
-        />
+        {isPaused || hasFailed ? (
+          <Text role="status" size="xs" data-tone={isPaused ? "warn" : "bad"}>
+            {isPaused ? t("Waiting for the connection…") : describeError(error)}
+          </Text>
+        ) : (
+          <Progress
+            size="sm"
+            mt={4}
+            value={Math.round(progress * 100)}
+            aria-label={t("Uploading {name}", { name })}
+          />
+        )}
       </div>
-      {onCancel && (
-        <CloseButton aria-label={t("Cancel the upload of {name}", { name: file.name })} onClick={onCancel} />
+      {hasFailed && (
+        <IconButton icon={RotateCw} label={t("Retry")} onClick={() => runTransfers([transfer])} />
+      )}
+      {inDraft && (
+        <CloseButton
+          aria-label={t("Cancel the upload of {name}", { name })}
+          onClick={() => endTransfer(transfer)}
+        />
       )}
     </div>
   );

@@ -14,10 +14,10 @@ import { useAnnotations } from "../../state/messages";
 import { isManager } from "../../state/people";
 import { scopeOf } from "../../state/timeline";
 import { markSeen } from "../../state/unread";
+import { reveal } from "../../text/reveal";
 import { ActionButton } from "../../ui/actions";
 import { ClickGuard } from "../../ui/ClickGuard";
 import { formatDateTime } from "../../ui/format";
-import { Markdown } from "../../ui/Markdown";
 import { Name } from "../../ui/people";
 import { Status } from "../../ui/states";
 
@@ -73,7 +73,7 @@ export function ApprovalCard({ request }: { request: Event }) {
           )}
         </Text>
       )}
-      {call ? <ToolCall {...call} /> : <Markdown text={details.message} />}
+      {call ? <ToolCall {...call} /> : <Question text={details.message} />}
       {pending && awaitsOwner && (
         <Text size="xs" c="dimmed">
           {tRich("Waiting for {name}, who owns the agent.", {
@@ -91,6 +91,13 @@ export function ApprovalCard({ request }: { request: Event }) {
     </Stack>
   );
 }
+
+/** What a workflow asks. It is plain text, because Markdown would change or hide the values in it. */
+export const Question = ({ text }: { text: string }) => (
+  <Text className="unformatted" dir="auto" translate="no" style={{ overflowWrap: "anywhere" }}>
+    {reveal(String(text))}
+  </Text>
+);
 
 /** An agent's request that has ended, as one line that unfolds. */
 function DecidedCall({ call, outcome }: { call: AgentRequest; outcome?: Event }) {

@@ -1,5 +1,4 @@
 import { Box, Group, Loader, Text, UnstyledButton } from "@mantine/core";
-import { modals } from "@mantine/modals";
 import { Download, FileDiff, FileText, Film, Music, Play } from "lucide-react";
 import { type PropsWithChildren, type ReactNode, useEffect, useState } from "react";
 import { t } from "../../i18n";
@@ -10,6 +9,7 @@ import { useChannelUnavailable } from "../../state/channels";
 import { IconButton, showError } from "../../ui/actions";
 import { Boundary } from "../../ui/Boundary";
 import { formatBytes } from "../../ui/format";
+import { modals } from "../../ui/modals";
 import { ImageViewer } from "./ImageViewer";
 import { isPatch, isText, TextFile } from "./TextFile";
 

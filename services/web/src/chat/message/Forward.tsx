@@ -1,5 +1,4 @@
 import { Stack, Text } from "@mantine/core";
-import { modals } from "@mantine/modals";
 import { t } from "../../i18n";
 import { openConversation } from "../../state/channels";
 import { updateDraft } from "../../state/drafts";
@@ -7,6 +6,7 @@ import { showScope } from "../../state/links";
 import { showError } from "../../ui/actions";
 import { Boundary } from "../../ui/Boundary";
 import { focusDraftLater } from "../../ui/messageBox";
+import { modals } from "../../ui/modals";
 import { type Recipient, Switcher } from "../search/Switcher";
 
 /** Puts a message's card into a recipient's message box, and goes there. It returns the channel's ID. */

@@ -1,5 +1,4 @@
 import { Menu, NativeSelect, Text, Textarea, UnstyledButton } from "@mantine/core";
-import { modals } from "@mantine/modals";
 import {
   AlarmClock,
   ArrowLeft,
@@ -37,6 +36,7 @@ import { IconButton, openDialog, openForm, showError, showSuccess } from "../../
 import { Boundary } from "../../ui/Boundary";
 import { EmojiPicker } from "../../ui/EmojiPicker";
 import { focusDraft } from "../../ui/messageBox";
+import { modals } from "../../ui/modals";
 import { Name } from "../../ui/people";
 import { EmojiButton } from "../composer/EmojiButton";
 import { editKey, isEditable, startEditing } from "../composer/MessageEditor";

@@ -1,9 +1,7 @@
 import { Button, Code, Group, SegmentedControl, Text, TextInput } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
-import { modals } from "@mantine/modals";
 import { NotebookText, Paperclip, SearchIcon, SearchX } from "lucide-react";
 import { useEffect, useRef, useState } from "react";
-import { flushSync } from "react-dom";
 import useSWRInfinite from "swr/infinite";
 import { Link, useLocation } from "wouter";
 import { navigate } from "wouter/use-hash-location";
@@ -20,6 +18,7 @@ import { cardsOf, idsOf, linkedIds } from "../../state/quotes";
 import { Match, matcher } from "../../text/match";
 import { announce } from "../../ui/announce";
 import { ChannelLabel } from "../../ui/ChannelLabel";
+import { dismissAll } from "../../ui/dismiss";
 import { describeError, formatDateTime, formatRecent } from "../../ui/format";
 import { Page } from "../../ui/layout";
 import { Author } from "../../ui/people";
@@ -55,8 +54,9 @@ const help = () =>
 const fieldId = "search";
 
 /** Shows the search with the focus in its field. If it is on screen already, typing replaces its query. */
-export function openSearch() {
-  flushSync(modals.closeAll);
+export const openSearch = () => dismissAll(focusSearch);
+
+function focusSearch() {
   const field = document.getElementById(fieldId);
   if (!(field instanceof HTMLInputElement)) return navigate("/search");
   field.focus();
@@ -149,7 +149,10 @@ function NoResults({ channels, authors }: { channels: string[]; authors: string[
     }
     for (const text of authors.filter((text) => !/^(me$|npub1|[0-9a-f]{64}$)|@/i.test(text))) {
       const { items, next } = await read(everybody, text);
-      if (!next && !items.some(({ pubkey }) => isNameOf(profileOf(pubkey).name, text)))
+      if (next || items.some(({ pubkey }) => isNameOf(profileOf(pubkey).name, text))) continue;
+      // The relay also knows the names of people who have left.
+      const { hits } = await api("POST /search", { body: { query: `from:"${text}"`, limit: 1 } });
+      if (hits.length === 0)
         return t("No current member is named {name}. Use a first name or a whole name.", { name: text });
     }
   });

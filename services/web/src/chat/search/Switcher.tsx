@@ -1,5 +1,4 @@
 import { Loader, Stack, Text, TextInput } from "@mantine/core";
-import { modals } from "@mantine/modals";
 import { Search } from "lucide-react";
 import {
   type KeyboardEvent,
@@ -28,6 +27,7 @@ import { showError } from "../../ui/actions";
 import { ChannelIcon } from "../../ui/ChannelLabel";
 import { reveal } from "../../ui/layout";
 import { messageBoxIn } from "../../ui/messageBox";
+import { modals } from "../../ui/modals";
 import { Avatar, StandingBadge } from "../../ui/people";
 import { insertText } from "../composer/formatting";
 import { useChannelMatches, withName } from "./useChannelMatches";
