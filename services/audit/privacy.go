@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -44,14 +44,6 @@ type channelRow struct {
 var sqlChannels = stmt.Query2[tenant.ID, []string, channelRow](`
 SELECT q.h, c.privacy FROM unnest($2::text[]) AS q (h)
 CROSS JOIN LATERAL (SELECT privacy FROM audit.channels WHERE community_id = $1 AND h = q.h OFFSET 0) AS c`)
-
-// administrative lists the actions, or their nouns, that keep their details in a private channel. Any other action
-// counts as activity.
-var administrative = []string{
-	"channel", "channel_member", "invite", "group", "delegation", "trash", "webhook.created", "webhook.revoked",
-	"workflow.saved", "workflow.disabled", "workflow.enabled", "workflow.secret_set", "workflow.secret_deleted",
-	"repository.saved", "webhook.moved", "webhook.rotated",
-}
 
 // redact removes from the records of a community what its admins may not learn. created has the JSON of
 // the event for each auditlog.EventCreated record.
@@ -98,22 +90,21 @@ func redacted(r *busv1.AuditRecord, p privacy, raw []byte) *busv1.AuditRecord {
 
 // isPrivate reports whether r is about activity that admins cannot see. p describes r's channel, if it has one.
 func isPrivate(r *busv1.AuditRecord, p privacy) bool {
-	noun, _, _ := strings.Cut(r.GetAction(), ".")
+	action := audit.Action(r.GetAction())
 	readers := kind.Public
 	if r.GetAction() == auditlog.EventCreated {
 		readers = kind.Of(kindOf(r)).Readers
 	}
 	switch cause := r.GetDetails()["cause"]; {
-	case r.GetAction() == "blob.uploaded", r.GetAction() == "blob.deleted": // the file may be for a private message
-		return true
-	case noun == "conversation", p == conversation, readers != kind.Public && readers != kind.Moderators:
+	case action.Privacy() == audit.Secret, p == conversation, readers != kind.Public && readers != kind.Moderators:
 		return true
 	case r.GetChannel() == "", p == open, cause == "moderation":
 		return false
 	case p == erased: // such as the chat of a huddle in which nobody has written
-		return noun != "trash" && (r.GetAction() != "channel.deleted" || cause == "huddle")
+		return action != audit.TrashRestored && action != audit.TrashErased &&
+			(action != audit.ChannelDeleted || cause == "huddle")
 	}
-	return !slices.Contains(administrative, noun) && !slices.Contains(administrative, r.GetAction())
+	return action.Privacy() != audit.Administration
 }
 
 // kindOf returns the kind of the event that an auditlog.EventCreated record is about.

@@ -42,6 +42,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			}
 			env.Checks["object-store"] = s.checkObjectStore
 			env.Status.Probes["object-store"] = s.probeObjectStore
+			env.Status.Probes["journal"] = s.probeJournal
 			env.Status.Probes["store-owner"] = s.probeOwner
 			env.Status.Probes["deletion"] = s.probeDeletion
 			env.Status.Probes["files"] = probeSample(s.catalog.HasDamagedFiles,

@@ -5,11 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/model/journal"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
@@ -77,6 +80,26 @@ func (s *Service) storeRecords(ctx context.Context, unstored *stmt.Rows[journalR
 		}
 	}
 	return len(rows), nil
+}
+
+// probeJournal is a clusterstatus.Probe that reports records that cannot be stored, and a store that would refuse the
+// next one. It leaves its object, because a bucket's policy may forbid deleting from the journal.
+func (s *Service) probeJournal(ctx context.Context) ([]*clusterstatus.Finding, error) {
+	problem := "erasures and revocations are not being recorded in the object store, so a restore would undo them"
+	_, err := s.storeJournal(ctx, 1)
+	if postgres.IsReadOnly(err) { // other checks report the database
+		err = nil
+	}
+	if err == nil {
+		problem = "the object store would refuse the record of the next erasure or revocation"
+		err = s.catalog.Objects.Put(ctx, journal.Dir(probeDir), strings.NewReader(""), 0)
+	}
+	if err == nil {
+		return nil, nil
+	}
+	return []*clusterstatus.Finding{clusterstatus.Error(problem+": "+err.Error(),
+		`Allow s3:PutObject on "journal/" in the bucket, or make "media/journal" in the data directory writable. `+
+			"The waiting records are then stored within seconds.")}, nil
 }
 
 // purge implements commitlog.Consumer.Purge. An erasure or a community's deletion is complete only when the

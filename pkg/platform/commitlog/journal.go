@@ -5,6 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/journal"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -14,7 +15,7 @@ import (
 var sqlAppendJournal = stmt.Exec3[tenant.ID, []string, string](`
 SELECT commitlog.append_journal($1, $2, $3::text::jsonb)`)
 
-// Journal returns the statement that records acts that journal.Of does not find in an audit record. The ingest and
+// Journal returns the statement that records acts that audit.Acts does not find in an audit record. The ingest and
 // workflow roles may run it.
 func Journal(community tenant.ID, acts ...journal.Act) stmt.Command {
 	subjects := make([]string, len(acts))
@@ -29,7 +30,7 @@ func Journal(community tenant.ID, acts ...journal.Act) stmt.Command {
 func queueJournal(b *pgx.Batch, community tenant.ID, records []*busv1.AuditRecord) {
 	var acts []journal.Act
 	for _, r := range records {
-		acts = append(acts, journal.Of(r)...)
+		acts = append(acts, audit.Acts(r)...)
 	}
 	if len(acts) > 0 {
 		Journal(community, acts...).Queue(b)

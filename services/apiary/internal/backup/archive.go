@@ -310,7 +310,7 @@ func (a *Archive) walk(visit func(entry) error) (err error) {
 			if _, readErr := a.tar.Read(nil); readErr != nil && !errors.Is(readErr, io.EOF) {
 				return corrupt(readErr)
 			}
-			return fmt.Errorf("restore %q: %w", h.Name, err)
+			return err
 		}
 	}
 }

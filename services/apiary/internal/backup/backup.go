@@ -12,6 +12,7 @@ import (
 	"filippo.io/age"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -145,7 +146,7 @@ func (m *Manifest) describe(ctx context.Context, tx pgx.Tx, host string) (err er
 func (r *Relay) recordBackup(ctx context.Context, m *Manifest) error {
 	return postgres.InTx(ctx, r.DB, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		for _, c := range m.Communities {
-			if err := commitlog.AppendAudit(ctx, tx, auditRecord(c, actionStarted, m.Time)); err != nil {
+			if err := commitlog.AppendAudit(ctx, tx, auditRecord(c, audit.BackupStarted, m.Time)); err != nil {
 				return err
 			}
 		}

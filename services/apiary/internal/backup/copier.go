@@ -13,6 +13,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 )
 
 const (
@@ -276,7 +278,7 @@ func (c *copier) activate(ctx context.Context) error {
 	if err := c.target.checkLog(ctx, c.to); err != nil {
 		return err
 	}
-	if err := c.target.activate(ctx, actionMoved); err != nil {
+	if err := c.target.activate(ctx, audit.CommunityMoved); err != nil {
 		return err
 	}
 	var unused []string

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/journal"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -32,40 +33,9 @@ const (
 
 	sqlKnownActs = `SELECT subject, (act ->> 'at')::bigint FROM commitlog.journal WHERE community_id = $1`
 
-	// Returns whether act $2 would take anything away in community $1, and the name of its target's key $3.
-	sqlTakesAway = `
-WITH member AS (SELECT role FROM ingest.community_members WHERE community_id = $1 AND pubkey = $3),
-seats AS (SELECT channel_id FROM ingest.channel_members WHERE community_id = $1 AND pubkey = $3),
-webhooks AS (SELECT id::text FROM workflow.webhooks WHERE community_id = $1 AND public.whole_community(community_id))
-SELECT CASE a.kind
-    WHEN 'start' THEN false
-    WHEN 'hold' THEN a.reversed IS NULL
-    WHEN 'suspend' THEN a.reversed IS NULL AND to_timestamp(a.value::bigint) > now()
-        OR EXISTS (SELECT FROM ingest.credentials WHERE community_id = $1 AND issuer = $3 AND signed_in)
-    WHEN 'deactivate' THEN EXISTS (
-        SELECT FROM ingest.people WHERE community_id = $1 AND id = coalesce(a.scope, a.target)::uuid AND active)
-    WHEN 'remove' THEN EXISTS (TABLE member) OR EXISTS (TABLE seats)
-    WHEN 'demote' THEN EXISTS (SELECT FROM member, (VALUES ('{guest,member,admin,owner}'::text[])) AS r (roles)
-        WHERE array_position(roles, role::text) > array_position(roles, a.value))
-    WHEN 'unseat' THEN a.reversed IS NULL AND EXISTS (
-        SELECT FROM ingest.channels WHERE community_id = $1 AND h = a.scope AND id IN (TABLE seats))
-    WHEN 'ungroup' THEN a.reversed IS NULL AND EXISTS (
-        SELECT FROM ingest.group_members WHERE community_id = $1 AND handle = a.scope AND pubkey = $3)
-    WHEN 'revoke-token' THEN EXISTS (SELECT FROM ingest.credentials WHERE community_id = $1 AND id = a.target)
-    WHEN 'sign-out' THEN EXISTS (SELECT FROM ingest.credentials WHERE community_id = $1 AND id = a.target AND signed_in)
-    WHEN 'revoke-invite' THEN EXISTS (SELECT FROM ingest.invites
-        WHERE community_id = $1 AND public.whole_community(community_id)
-            AND starts_with(encode(code_hash, 'hex'), a.target))
-    WHEN 'revoke-codes' THEN EXISTS (SELECT FROM ingest.channel_invites WHERE community_id = $1
-        AND channel_id IN (SELECT id FROM ingest.channels WHERE community_id = $1 AND h = a.target))
-    WHEN 'revoke-webhook' THEN a.target IN (TABLE webhooks)
-    WHEN 'rotate-webhook' THEN a.target IN (TABLE webhooks)
-    WHEN 'rotate-workflow' THEN EXISTS (SELECT FROM workflow.definitions
-        WHERE community_id = $1 AND public.whole_community(community_id) AND id::text = a.target)
-    WHEN 'delete-bot' THEN EXISTS (SELECT FROM ingest.bots WHERE community_id = $1 AND pubkey = $3)
-    ELSE true END,
-    coalesce((SELECT name FROM ingest.shown_names WHERE community_id = $1 AND pubkey = $3), '')
-FROM jsonb_to_record($2) AS a (kind text, target text, scope text, value text, reversed boolean)`
+	sqlSetting = `SELECT to_jsonb(c) -> $2::text FROM ingest.communities c WHERE id = $1`
+
+	sqlShownName = `SELECT coalesce((SELECT name FROM ingest.shown_names WHERE community_id = $1 AND pubkey = $2), '')`
 
 	sqlRememberAct = `
 INSERT INTO commitlog.journal AS j (community_id, subject, uuid, secret, act)
@@ -157,7 +127,8 @@ func (s *restore) confirmMissingJournals(ctx context.Context) error {
 		return nil
 	}
 	if s.archive.beside {
-		s.Warnf("a copy has the people, messages and access that were erased or revoked since the backup")
+		s.Warnf("the copy is archived, so it serves nobody; " +
+			"unarchiving it would bring back the people, messages and access that were erased or revoked since the backup")
 		return nil
 	}
 	p.Trust = append(p.Trust, s.archive.History)
@@ -247,9 +218,7 @@ func (r *Relay) findLost(ctx context.Context, tx pgx.Tx, p *Replay, lost *lostAc
 	r.readRecords(ctx, secret, keys, lost)
 	for _, a := range lost.acts {
 		change := Change{Act: a, Host: c.Hosts[0], Excepted: slices.Contains(p.Except, a.Target)}
-		key, _ := hex.DecodeString(a.Target) // other targets match no key
-		var takesAway bool
-		switch err := tx.QueryRow(ctx, sqlTakesAway, c.ID, a, key).Scan(&takesAway, &change.Name); {
+		switch takesAway, err := change.inspect(ctx, tx, c); {
 		case err != nil:
 			return err
 		case takesAway && a.Kind == journal.Hold:
@@ -262,6 +231,20 @@ func (r *Relay) findLost(ctx context.Context, tx pgx.Tx, p *Replay, lost *lostAc
 		lost.changes[i].Held = (held || lost.resumeHold) && (change.Kind == journal.Erase || change.Kind == journal.Vanish)
 	}
 	return nil
+}
+
+// inspect sets c.Name, and reports whether repeating the act would take anything away in the community.
+func (c *Change) inspect(ctx context.Context, tx pgx.Tx, community Community) (takesAway bool, err error) {
+	if c.Kind == journal.Restrict {
+		var current any
+		err = tx.QueryRow(ctx, sqlSetting, community.ID, c.Target).Scan(&current)
+		return c.Narrow(current) != nil, err
+	}
+	key, _ := hex.DecodeString(c.Target) // other targets match no key
+	if err := tx.QueryRow(ctx, c.Kind.TakesAway(), community.ID, c.Act, key).Scan(&takesAway); err != nil {
+		return false, err
+	}
+	return takesAway, tx.QueryRow(ctx, sqlShownName, community.ID, key).Scan(&c.Name)
 }
 
 // newerRecords returns the keys of the objects that are newer than the community's rows, except those of copies.
@@ -384,7 +367,7 @@ func (r *Relay) queueReplays(ctx context.Context, tx pgx.Tx, p *Replay, all []*l
 		r.Warnf("%s was put under a legal hold since the backup, and stays under it", lost.community.Hosts[0])
 		b.Queue(sqlResumeHold, id)
 		if err := commitlog.QueueAudit(b, &busv1.AuditRecord{
-			Community: int64(id), Action: "community.updated", ObjectType: "community",
+			Community: int64(id), Action: string(audit.CommunityUpdated), ObjectType: "community",
 			Details: map[string]string{"legal_hold": "true"},
 		}); err != nil {
 			return err

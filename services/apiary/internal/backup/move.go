@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -353,7 +354,7 @@ func (m *Move) archiveSource(ctx context.Context, tx pgx.Tx) error {
 	b := &pgx.Batch{}
 	b.Queue(`UPDATE commitlog.heads SET version = version + 1 WHERE community_id = $1`, m.from.ID)
 	b.Queue(sqlArchiveSource, m.from.ID)
-	if err := commitlog.QueueAudit(b, auditRecord(m.from, actionMoved, time.Now())); err != nil {
+	if err := commitlog.QueueAudit(b, auditRecord(m.from, audit.CommunityMoved, time.Now())); err != nil {
 		return err
 	}
 	return tx.SendBatch(ctx, b).Close()

@@ -334,6 +334,8 @@ VALUES (gen_random_uuid(), 1, gen_random_uuid(), 1, '', '', 'schedule')`)
 	}))
 	require.Equal(t, 25, r.number(`count(*) FROM ingest.events JOIN ingest.community_hosts USING (community_id)
 WHERE host = 'copy.example'`))
+	require.Equal(t, 1, r.number(`count(*) FROM ingest.communities c JOIN ingest.community_hosts ON community_id = c.id
+WHERE host = 'copy.example' AND archived_at IS NOT NULL`))
 	require.Equal(t, 2, r.number(`count(*) FROM media.blobs`))
 	require.Equal(t, 1, r.number(`count(*) FROM workflow.definitions`))
 	// Nothing could decrypt these under the copy's UUID, so they would block a rotation of the escrow secret.

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/migrate"
@@ -77,18 +78,9 @@ func (r *Relay) damaged(err error) error {
 	return nil
 }
 
-// The audit actions of this package.
-const (
-	actionStarted  = "backup.started"
-	actionRestored = "backup.restored"
-	actionMoved    = "community.moved"
-	actionDeleted  = "community.objects_deleted"
-	actionClaimed  = "store.claimed"
-)
-
-func auditRecord(c Community, action string, snapshot time.Time) *busv1.AuditRecord {
+func auditRecord(c Community, action audit.Action, snapshot time.Time) *busv1.AuditRecord {
 	return &busv1.AuditRecord{
-		Community: int64(c.ID), Action: action, ObjectType: "community",
+		Community: int64(c.ID), Action: string(action), ObjectType: "community",
 		Details: map[string]string{"snapshot": snapshot.UTC().Format(time.RFC3339)},
 	}
 }

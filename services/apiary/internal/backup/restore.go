@@ -15,11 +15,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/audit"
+	"github.com/apiary-relay/apiary/pkg/model/journal"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
-	"github.com/apiary-relay/apiary/services/audit"
+	auditservice "github.com/apiary-relay/apiary/services/audit"
 )
 
 // cleanupTimeout limits the removal of a failed restore's objects.
@@ -126,7 +128,7 @@ func (m *Manifest) Select(host string) error {
 
 // Beside makes Restore add copies that can exist beside the originals, if they have other hostnames.
 // A copy gets a new UUID and a new audit log. It has nothing that would act on the outside world in
-// the original's name, such as workflows.
+// the original's name, such as workflows. It is archived, because it has the access that was revoked since.
 func (a *Archive) Beside() {
 	a.beside = true
 	a.Full = false
@@ -252,7 +254,7 @@ func (s *restore) run(ctx context.Context) error {
 			s.Warnf("skipping the relay-wide audit log, because this relay has its own")
 		}
 	}
-	if err := s.archive.walk(func(e entry) error { return s.load(ctx, e) }); err != nil {
+	if err := s.archive.walk(func(e entry) error { return s.visit(ctx, e) }); err != nil {
 		return err
 	}
 	if err := s.review(ctx); err != nil {
@@ -295,7 +297,7 @@ func (s *restore) run(ctx context.Context) error {
 	if err := s.adoptKeys(ctx); err != nil {
 		return err
 	}
-	if err := s.activate(ctx, actionRestored); err != nil {
+	if err := s.activate(ctx, audit.BackupRestored); err != nil {
 		return fmt.Errorf("activate communities: %w", err)
 	}
 	if p := s.archive.Replay; p != nil {
@@ -329,6 +331,19 @@ func (s *restore) rewindClock(ctx context.Context) error {
 	return err
 }
 
+// visit loads an entry, and names it in an error that it has caused.
+func (s *restore) visit(ctx context.Context, e entry) error {
+	if _, selected := s.targets[e.uuid]; selected && e.dir == objectsDir {
+		if err := s.reviewEarly(ctx); err != nil {
+			return err
+		}
+	}
+	if err := s.load(ctx, e); err != nil {
+		return fmt.Errorf("restore %q: %w", path.Join(e.uuid, e.dir, e.name), err)
+	}
+	return nil
+}
+
 func (s *restore) load(ctx context.Context, e entry) error {
 	c, selected := s.targets[e.uuid]
 	group := path.Dir(e.name)
@@ -345,9 +360,6 @@ func (s *restore) load(ctx context.Context, e entry) error {
 		}
 		return tables[i].load(ctx, s.tx, c, s.archive.Columns[group], e.data)
 	case e.dir == objectsDir && fs.ValidPath(e.name):
-		if err := s.reviewEarly(ctx); err != nil {
-			return err
-		}
 		// If this process crashes, the collector resumes and deletes the object.
 		key := c.objectPrefix() + e.name
 		if _, err := s.DB.Exec(ctx, sqlReserveObject, key); err != nil {
@@ -393,8 +405,8 @@ func (s *restore) verify(ctx context.Context, c Community) error {
 		return err
 	}
 	secret, _ := hex.DecodeString(s.archive.Keys[AuditKey]) // a malformed key fails the signature check
-	signed, err := audit.VerifyLog(ctx, s.tx, secret, c.ID)
-	if errors.Is(err, audit.ErrCorrupt) {
+	signed, err := auditservice.VerifyLog(ctx, s.tx, secret, c.ID)
+	if errors.Is(err, auditservice.ErrCorrupt) {
 		return s.damaged(err)
 	}
 	if err == nil && !signed {
@@ -415,7 +427,7 @@ func (s *restore) checkLog(ctx context.Context, c Community) error {
 }
 
 // activate connects the verified rows to the state that all communities share, and audits the action.
-func (s *restore) activate(ctx context.Context, action string) error {
+func (s *restore) activate(ctx context.Context, action audit.Action) error {
 	b := &pgx.Batch{}
 	b.Queue(`DELETE FROM commitlog.consumers WHERE name = ANY ($1)`, s.added)
 	for _, c := range s.targets {
@@ -428,6 +440,10 @@ func (s *restore) activate(ctx context.Context, action string) error {
 		b.Queue(`DELETE FROM ingest.community_deletions WHERE uuid = $1`, c.UUID)
 		b.Queue(`DELETE FROM ingest.community_hosts WHERE host = ANY ($1) AND community_id IS NULL`, c.Hosts)
 		b.Queue(sqlInsertHosts, c.ID, c.Hosts)
+		if s.archive.beside {
+			b.Queue(`UPDATE ingest.communities SET archived_at = coalesce(archived_at, now()) WHERE id = $1`, c.ID)
+			b.Queue(`DELETE FROM ingest.replays WHERE community_id = $1 AND act ->> 'kind' = $2`, c.ID, journal.Reopen)
+		}
 		b.Queue(sqlStartEpoch, c.ID)
 		b.Queue(sqlResumeCursors, c.ID)
 		b.Queue(`SELECT search.request_rebuild($1)`, c.ID)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -156,7 +157,7 @@ func (r *Relay) recordDeletion(ctx context.Context, community tenant.ID) error {
 		return err
 	}
 	record := &busv1.AuditRecord{
-		Action: actionDeleted, ObjectType: "community", Details: map[string]string{"objects": objects, "bytes": bytes},
+		Action: string(audit.CommunityObjectsDeleted), ObjectType: "community", Details: map[string]string{"objects": objects, "bytes": bytes},
 	}
 	if hasLog { // the audit service copies the record to the relay-wide log
 		record.Community = int64(community)
@@ -204,7 +205,7 @@ func (r *Relay) TakeOwnership(ctx context.Context) error {
 	if _, err := r.schema(ctx); err != nil {
 		return err
 	}
-	if err := r.audit(ctx, &busv1.AuditRecord{Action: actionClaimed, ObjectType: "store"}); err != nil {
+	if err := r.audit(ctx, &busv1.AuditRecord{Action: string(audit.StoreClaimed), ObjectType: "store"}); err != nil {
 		return err
 	}
 	return r.Collector().TakeOwnership(ctx)

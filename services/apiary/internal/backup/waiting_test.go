@@ -23,7 +23,7 @@ func (r testRelay) deleteAllWaiting() {
 		require.EqualValues(r.t, share.Objects, deleted)
 	}
 	r.exec(`DELETE FROM commitlog.audit_records
-		WHERE community_id = 0 AND position('` + actionDeleted + `' IN records) > 0`)
+		WHERE community_id = 0 AND position('community.objects_deleted' IN records) > 0`)
 }
 
 func TestDeleteWaiting_RefusesOnACopyThatHasJustStarted(t *testing.T) {

@@ -3,6 +3,7 @@ package admin_test
 import (
 	"context"
 	"encoding/json"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -17,6 +18,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/offboarding"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/personaldata"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/replay"
+	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -34,6 +37,13 @@ const sqlAccess = `SELECT ARRAY(
     UNION ALL SELECT concat_ws(' ', 'account', pubkey, active) FROM ingest.people
     UNION ALL SELECT concat_ws(' ', 'agent', owner, pubkey) FROM ingest.revoked_agents
     UNION ALL SELECT concat_ws(' ', 'vanished', pubkey, until) FROM ingest.vanished
+    UNION ALL SELECT concat_ws(' ', 'settings', access, token_days, key_export) FROM ingest.communities
+    UNION ALL SELECT concat_ws(' ', 'channel', h, visibility, restricted, closed, archived_at IS NULL, deleted_at IS NULL)
+        FROM ingest.channels
+    UNION ALL SELECT concat_ws(' ', 'link', handle) FROM ingest.group_channels
+    UNION ALL SELECT concat_ws(' ', 'group', handle) FROM ingest.groups
+    UNION ALL SELECT concat_ws(' ', 'timeout', pubkey, expires_at) FROM ingest.timeouts
+    UNION ALL SELECT concat_ws(' ', 'network', network) FROM ingest.blocked_networks
     UNION ALL SELECT 'invite' FROM ingest.invites
     UNION ALL SELECT 'code' FROM ingest.channel_invites ORDER BY 1)`
 
@@ -58,6 +68,12 @@ func newReplayScene(t *testing.T) replayScene {
 	require.NoError(t, err)
 	_, err = api.UpdateGroup.Call(t.Context(), f.As("owner"), api.GroupUpdate{Handle: "staff", Add: bobAlone})
 	require.NoError(t, err)
+	f.CreateChannel("hall")
+	f.must("owner", nostr.KindPutUser, nostrtest.Channel("hall"), storetest.P("carol"), nostrtest.Tag("role", "admin"))
+	_, err = api.CreateGroup.Call(t.Context(), f.As("owner"), api.GroupRequest{Handle: "empty"})
+	require.NoError(t, err)
+	_, err = f.Groups.Link(t.Context(), f.Caller("owner"), emptyInHall)
+	require.NoError(t, err)
 	f.Exec(`INSERT INTO ingest.people (community_id, id, issuer, subject, pubkey) VALUES ($1, $2, 'issuer', 'carol', $3)`,
 		carolsAccount, storetest.Key("carol"))
 	f.Exec(`
@@ -72,6 +88,8 @@ FROM unnest('{session,token}'::text[]) AS kind`, storetest.Key("bob"))
 }
 
 const carolsAccount = "00000000-0000-4000-8000-000000000001"
+
+var emptyInHall = api.GroupLink{Handle: "empty", Channel: "hall"}
 
 var bobAlone = []nostr.PubKey{nostrtest.PubKey("bob")}
 
@@ -127,7 +145,40 @@ func TestReplay_TakesAwayWhatTheOriginalActsDid(t *testing.T) {
 	prereq.Slow(t)
 	bob := storetest.P("bob")
 	tomorrow := storetest.Expiration(time.Now().Add(24 * time.Hour))
+	hall := nostrtest.Channel("hall")
+	edit := func(tag ...string) func(replayScene) {
+		return func(f replayScene) { f.must("owner", nostr.KindEditMetadata, hall, nostrtest.Tag(tag...)) }
+	}
 	for name, act := range map[string]func(replayScene){
+		"private channel":    edit("visibility", "private"),
+		"closed channel":     edit("closed"),
+		"restricted channel": edit("restricted"),
+		"archived channel":   edit("archived", "true"),
+		"deleted channel":    func(f replayScene) { f.must("owner", nostr.KindDeleteChannel, hall) },
+		"leaving":            func(f replayScene) { f.must("carol", nostr.KindLeaveRequest, hall) },
+		"role in a channel": func(f replayScene) {
+			f.must("owner", nostr.KindPutUser, hall, storetest.P("carol"), nostrtest.Tag("role", "member"))
+		},
+		"timeout": func(f replayScene) { f.must("owner", nostr.KindTimeout, bob, tomorrow) },
+		"setting": func(f replayScene) {
+			f.modify(func(ctx context.Context, tx *txn.Tx) error {
+				_, err := settings.Declare(ctx, tx, api.Settings{TokenDays: new(3)})
+				return err
+			})
+		},
+		"network": func(f replayScene) {
+			request := moderation.Request{Community: f.Community, Actor: nostrtest.PubKey("owner")}
+			_, err := f.Moderation.Moderate(f.T.Context(), request,
+				moderation.BlockNetwork(netip.MustParsePrefix("192.0.2.7/32")))
+			require.NoError(f.T, err)
+		},
+		"unlinked group": func(f replayScene) {
+			_, err := f.Groups.Unlink(f.T.Context(), f.Caller("owner"), emptyInHall)
+			require.NoError(f.T, err)
+		},
+		"deleted group": func(f replayScene) {
+			f.modify(func(ctx context.Context, tx *txn.Tx) error { return groups.Drop(ctx, tx, "empty") })
+		},
 		"ban":        func(f replayScene) { f.must("owner", nostr.KindBan, bob) },
 		"suspension": func(f replayScene) { f.must("owner", nostr.KindBan, bob, tomorrow) },
 		"lifted ban": func(f replayScene) {
@@ -202,4 +253,11 @@ func TestReplay_BansAReplacedKeyAndGrantsNothing(t *testing.T) {
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.community_members
 WHERE pubkey IN ($1, $2) OR pubkey = $3 AND role = 'admin'`,
 		storetest.Key("new"), storetest.Key("dave"), storetest.Key("carol")))
+}
+
+func TestReplay_KnowsEveryAct(t *testing.T) {
+	repeaters := replay.Replayer{}.Repeaters()
+	for _, kind := range journal.Kinds() {
+		require.Contains(t, repeaters, kind)
+	}
 }

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -13,7 +12,6 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/apiary-relay/apiary/pkg/model/journal"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/services/apiary/internal/backup"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
@@ -149,41 +147,8 @@ func (q *questioner) ask(ctx context.Context, question string, valid ...string) 
 	}
 }
 
-// changeTexts describe each kind of change, with its target, scope and value.
-var changeTexts = map[journal.Kind]string{
-	journal.Erase:         "erase TARGET",
-	journal.Vanish:        "erase the events of TARGET up to VALUE",
-	journal.Ban:           "ban TARGET",
-	journal.Suspend:       "sign out TARGET, and ban them until VALUE",
-	journal.Offboard:      "offboard TARGET",
-	journal.Deactivate:    "deactivate the company account of TARGET",
-	journal.Replace:       "ban TARGET, which was replaced by VALUE",
-	journal.Remove:        "remove TARGET",
-	journal.Demote:        "demote TARGET to VALUE",
-	journal.Unseat:        "remove TARGET from the channel SCOPE",
-	journal.Ungroup:       "remove TARGET from the group SCOPE",
-	journal.RevokeAgent:   "revoke the agent TARGET",
-	journal.RevokeToken:   "revoke the token or session TARGET",
-	journal.SignOut:       "sign out the session TARGET",
-	journal.RevokeInvite:  "revoke the invite TARGET",
-	journal.RevokeCodes:   "revoke the invites of the channel TARGET",
-	journal.RevokeWebhook: "revoke the webhook TARGET",
-
-	journal.DeleteBot:      "delete the bot TARGET",
-	journal.RotateWebhook:  "void the secret of the webhook TARGET, which was replaced",
-	journal.RotateWorkflow: "void the secrets of the workflow TARGET, which were replaced",
-}
-
 func describeChange(c backup.Change) string {
-	text := cmp.Or(changeTexts[c.Kind], string(c.Kind)+" TARGET")
-	switch {
-	case c.Reversed && c.Kind == journal.Remove:
-		text = "reset the channels, role and tokens of TARGET, who was removed and has returned"
-	case c.Reversed && c.Kind == journal.Suspend:
-		text = "sign out TARGET, whose ban was lifted"
-	case c.Reversed:
-		text = "revoke the sessions and tokens of TARGET, whose ban was lifted"
-	}
+	text := c.Text()
 	switch {
 	case c.Excepted:
 		text += " (excepted)"

@@ -201,7 +201,9 @@ func TestRestore_RepeatsErasuresAndRevocations(t *testing.T) {
 	require.Contains(t, out, "revoke the token or session "+revoked.ID)
 	s.refusesRestore(JournalFlags{Journal: answerApply, Except: []string{hexKey("bbo")}}, "--except")
 	s.mustRestore(JournalFlags{Journal: answerApply})
-	s.awaitReplay()
+	s.awaitNone(`ingest.replays`)
+	require.Equal(t, 1, s.count(`ingest.communities WHERE archived_at IS NOT NULL`), "it was archived since the backup")
+	s.operate("unarchive " + teamHost)
 
 	require.Eventually(t, func() bool { return s.reads(s.client(sdk.Config{Token: kept.Secret})) },
 		time.Minute, 200*time.Millisecond)

@@ -22,7 +22,7 @@ type Restore struct {
 	File       string        `arg:"" help:"Archive to read, or - for standard input."`
 	Community  hostname      `help:"Restore only the community that had this hostname." env:"-" placeholder:"HOST"`
 	As         hostname      `help:"Replace the community's hostnames with this one." env:"-" placeholder:"HOST"`
-	Beside     bool          `help:"Restore a copy that can exist beside the original. It requires --as, and has no workflows, webhooks or audit history." env:"-"`
+	Beside     bool          `help:"Restore a copy that can exist beside the original. It requires --as, starts archived, and has no workflows, webhooks or audit history." env:"-"`
 	Identity   string        `help:"File with the secret key to decrypt with, from age-keygen." env:"-" placeholder:"FILE"`
 	Passphrase config.Secret `help:"Passphrase to decrypt with, instead of a secret key." secret:"text"`
 	Check      bool          `help:"Verify and list the archive without restoring it. This needs no database." env:"-"`

@@ -10,7 +10,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/journal"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/platform/stepup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
@@ -84,7 +83,7 @@ func recordOffboarding(ctx context.Context, tx *txn.Tx, key nostr.PubKey, by Aut
 		act.Scope = journal.ByOperator
 	case ByModerator:
 	}
-	return tx.Run(ctx, "write journal", commitlog.Journal(tx.Community, act))
+	return tx.Journal(ctx, act)
 }
 
 // Reactivate leaves a key's ban as it would be without the deactivation, and reports whether that lifted the ban.

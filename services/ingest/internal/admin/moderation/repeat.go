@@ -2,6 +2,7 @@ package moderation
 
 import (
 	"context"
+	"net/netip"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
@@ -25,6 +26,27 @@ func RepeatBan(ctx context.Context, tx *txn.Tx, s *Sanction, lifted bool) error 
 		return err
 	}
 	return s.log(ctx, tx, modlog.Ban)
+}
+
+// RepeatTimeout repeats a timeout that has not ended.
+func RepeatTimeout(ctx context.Context, tx *txn.Tx, s *Sanction) error {
+	if s.Until <= tx.Now {
+		return nil
+	}
+	tx.Audit(audit.UserTimedOut, sanctionObject(tx, s))
+	if err := timeOut(ctx, tx, s); err != nil {
+		return err
+	}
+	return s.log(ctx, tx, modlog.Timeout)
+}
+
+// RepeatBlock repeats the block of a network.
+func RepeatBlock(ctx context.Context, tx *txn.Tx, network netip.Prefix, reason string) error {
+	tx.Audit(audit.NetworkBlocked, audit.Network(network))
+	tx.RecheckNetwork(network)
+	return tx.Run(ctx, "block network", sqlBlockNetwork(blockNetworkArgs{
+		Community: tx.Community, Network: network, Reason: reason,
+	}))
 }
 
 // RepeatRevocation repeats an owner's revocation of an agent.

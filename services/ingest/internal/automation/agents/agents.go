@@ -355,6 +355,9 @@ func (s *Server) update(ctx context.Context, c httpapi.Caller, in api.AgentUpdat
 		if err := credential.RecordAgent(ctx, tx, c.Session, in.Agent); err != nil {
 			return "", err
 		}
+		if err := journalPrompters(ctx, tx, in.Agent, in.AgentSettings); err != nil {
+			return "", err
+		}
 		tx.Audit(audit.AgentConfigured, settingsObject(in.Agent, in.AgentSettings))
 		return "", tx.Run(ctx, "update agent", sqlUpdateAgent(settingsOf(tx, in.Agent, in.AgentSettings)))
 	})

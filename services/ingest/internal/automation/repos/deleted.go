@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/journal"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -29,7 +30,15 @@ WHERE community_id = $1 AND name = $2 AND orphaned_at IS NOT NULL RETURNING anno
 	sqlErase = stmt.Query2[tenant.ID, string, nostr.ID](`SELECT * FROM media.erase_repository($1, $2)`)
 )
 
+// Trash deletes a repository, if it exists. It authorizes nobody, and requires the community lock.
+func Trash(ctx context.Context, tx *txn.Tx, name string) error { return hide(ctx, tx, []string{name}) }
+
 func hide(ctx context.Context, tx *txn.Tx, list []string) error {
+	for _, name := range list {
+		if err := tx.Journal(ctx, journal.Act{Kind: journal.DeleteRepository, Target: name}); err != nil {
+			return err
+		}
+	}
 	_, err := change(ctx, tx, sqlOrphan(tx.Community, list, tx.Actor), tx.Hide)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil

@@ -240,6 +240,9 @@ func recordChange(ctx context.Context, tx *txn.Tx, action audit.Action, handle s
 		return nil
 	case len(keys) > api.MaxGroupChanges:
 		tx.Audit(action, object(handle).With("count", strconv.Itoa(len(keys))))
+		if err := journalMembers(ctx, tx, handle, keys, action == audit.GroupMemberAdded); err != nil {
+			return err
+		}
 	default:
 		for _, key := range keys {
 			tx.Audit(action, audit.User(key).With("group", handle))

@@ -104,6 +104,11 @@ func (t *transaction) executeDeletions(ctx context.Context, conn *pgx.Conn) (err
 			return fmt.Errorf("execute deletion: %w", err)
 		}
 		for i, st := range e.erase {
+			if e.verdict.Accepted() {
+				if err := journalRemoval(ctx, tx, st, false); err != nil {
+					return err
+				}
+			}
 			e.erase[i].hidden = slices.ContainsFunc(tx.Effects.Hidden, func(ev *nostr.Event) bool { return ev.ID == st.id })
 		}
 		if err := t.applyHiding(ctx, tx); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/journal"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -88,7 +89,28 @@ func (t *transaction) applyHiding(ctx context.Context, tx *txn.Tx) error {
 			return fmt.Errorf("hide or show event: %w", err)
 		}
 	}
+	for _, ev := range slices.Concat(tx.Effects.Hidden, tx.Effects.Erased) {
+		if err := journalRemoval(ctx, tx, newStoredEvent(tx.Community, ev), false); err != nil {
+			return err
+		}
+	}
+	for _, ev := range tx.Effects.Shown {
+		if err := journalRemoval(ctx, tx, newStoredEvent(tx.Community, ev), true); err != nil {
+			return err
+		}
+	}
 	return nil
+}
+
+// journalRemoval records the removal of a workflow's definition, which stops the workflow. The audit record of a
+// removed event does not say what the event was.
+func journalRemoval(ctx context.Context, tx *txn.Tx, st storedEvent, reversed bool) error {
+	if st.address == nil || st.address.kind != nostr.KindWorkflow {
+		return nil
+	}
+	return tx.Journal(ctx, journal.Act{
+		Kind: journal.DeleteWorkflow, Target: st.address.d, Scope: st.channel, Reversed: reversed,
+	})
 }
 
 func (t *transaction) setHidden(ctx context.Context, tx *txn.Tx, ev *nostr.Event, hidden bool) error {
