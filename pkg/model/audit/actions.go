@@ -70,6 +70,9 @@ var (
 	EventBanned  = declare("event.banned", Activity, byCaller(journal.DeleteWorkflow)) // also hides the event
 	EventAllowed = declare("event.allowed", Activity, byCaller(journal.DeleteWorkflow))
 
+	EventPinned   = declare("event.pinned", Activity, content)
+	EventUnpinned = declare("event.unpinned", Activity, content)
+
 	GroupCreated       = declare("group.created", Administration, grants)
 	GroupRenamed       = declare("group.renamed", Administration, reports)
 	GroupDeleted       = declare("group.deleted", Administration, records(journal.DeleteGroup))

@@ -3,7 +3,7 @@ package membership
 import (
 	"context"
 
-	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 

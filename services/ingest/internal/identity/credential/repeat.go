@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 

@@ -11,6 +11,8 @@ type (
 
 //nolint:revive // see pkg/model/audit
 var (
+	EventPinned           = audit.EventPinned
+	EventUnpinned         = audit.EventUnpinned
 	AgentAttested         = audit.AgentAttested
 	AgentConfigured       = audit.AgentConfigured
 	AgentRevoked          = audit.AgentRevoked

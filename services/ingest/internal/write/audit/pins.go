@@ -1,7 +1,0 @@
-package audit
-
-// Actions on one message of a channel's pins.
-const (
-	EventPinned   Action = "event.pinned"
-	EventUnpinned Action = "event.unpinned"
-)
