@@ -1,6 +1,8 @@
 // A screen shows what the relay has, and gives the real cause.
 
 import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import { expect } from "@playwright/test";
 import { nsecEncode } from "nostr-tools/nip19";
 import { push } from "../demo/repository";
@@ -76,7 +78,10 @@ test("a step that waits for its next attempt says why and until when", async ({ 
   await withSam(owner);
   await owner.patch("/api/settings", { outgoing_webhooks: true });
   const d = randomUUID();
-  const step = '{id: a, action: call_webhook, url: "https://hook.invalid", retry: {backoff: 1h}}';
+  const server = createServer((socket) => socket.once("data", () => socket.end())).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  const step = `{id: a, action: call_webhook, url: "http://127.0.0.1:${port}", retry: {backoff: 1h}}`;
   await owner.publish(
     Kind.Workflow,
     { ...general, d },
@@ -85,7 +90,10 @@ test("a step that waits for its next attempt says why and until when", async ({ 
   await owner.publish(Kind.TriggerWorkflow, { d });
   const page = await openAs(await newPage(), owner, `/workflows/${d}/runs`);
   await check(page, "run-backoff", "1 attempt · Next attempt:");
-  await expect(region(page, "Run")).toContainText("The request to the server failed");
+  await expect(region(page, "Run")).toContainText(
+    "The request to the server failed: it closed the connection",
+  );
+  server.close();
 });
 
 test("a notification level follows another device", async ({ owner, newPage }) => {

@@ -3,11 +3,13 @@ import { GitCommitHorizontal } from "lucide-react";
 import { useState } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { t } from "../i18n";
+import { codeOf } from "../relay/errors";
 import { api, reload, useApi } from "../relay/http";
 import type { DroppedCommit } from "../relay/schema";
 import { revealName } from "../text/reveal";
 import { openForm } from "../ui/actions";
 import { formatDateTime } from "../ui/format";
+import { Heading } from "../ui/layout";
 import { ShowMore } from "../ui/ShowMore";
 import { Async, Empty } from "../ui/states";
 import { type Repo, viewPath } from "./paths";
@@ -29,7 +31,14 @@ function openRecover(at: Repo, { id }: DroppedCommit) {
     submit: t("Create branch"),
     onSubmit: async (field) => {
       const branch = field("branch");
-      await api("POST /api/repositories/{owner}/{repo}/recover", { path: at, body: { commit: id, branch } });
+      await api("POST /api/repositories/{owner}/{repo}/recover", {
+        path: at,
+        body: { commit: id, branch },
+      }).catch((error) => {
+        throw codeOf(error) === "conflict"
+          ? new Error(t("This name is already in use. Choose another."))
+          : error;
+      });
       await reload("GET /api/repositories/{owner}/{repo}");
       navigate(viewPath(at, "commits", branch));
     },
@@ -44,6 +53,7 @@ export function Dropped({ at, skip }: { at: Repo; skip?: number }) {
     <Async result={result}>
       {({ commits, next }) => (
         <>
+          {commits.length > 0 && !skip && <Heading>{t("Dropped commits")}</Heading>}
           {commits.length === 0 && !skip && (
             <Empty icon={GitCommitHorizontal} title={t("No dropped commits")}>
               {t("What a force push or a deleted branch drops stays here for 30 days.")}

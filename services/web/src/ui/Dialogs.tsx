@@ -35,7 +35,7 @@ export function Dialogs() {
         opened={Boolean(top)}
         onClose={() => top && dismiss(top)}
       >
-        {dialogs.map(({ modalId, children }) => (
+        {dialogs.toReversed().map(({ modalId, children }) => (
           <Activity key={modalId} mode={modalId === top ? "visible" : "hidden"}>
             <div data-dialog={modalId}>{children}</div>
           </Activity>

@@ -126,10 +126,12 @@ interface FormDialog extends Pick<FormProps, "submit" | "onSubmit"> {
   title: string;
   body: ReactNode;
   destructive?: boolean;
+  /** The label of a button that only closes the dialog, for a question whose Close would be ambiguous. */
+  decline?: string;
 }
 
 /** Opens a form in a dialog, which closes when onSubmit succeeds. It returns the dialog's ID. */
-export function openForm({ title, body, submit, destructive, onSubmit }: FormDialog) {
+export function openForm({ title, body, submit, destructive, decline, onSubmit }: FormDialog) {
   const submitAndClose = async (field: Fields) => {
     await onSubmit(field);
     modals.close(id);
@@ -143,6 +145,11 @@ export function openForm({ title, body, submit, destructive, onSubmit }: FormDia
       onSubmit={submitAndClose}
     >
       {body}
+      {decline && (
+        <Button variant="default" data-autofocus onClick={() => modals.close(id)}>
+          {decline}
+        </Button>
+      )}
     </Form>,
   );
   return id;

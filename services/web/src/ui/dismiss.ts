@@ -28,6 +28,7 @@ function ask(loss: string | undefined, close: () => void) {
           title: t("Close without copying?"),
           body: t("The secret is shown only once, and cannot be recovered."),
           submit: t("Discard"),
+          decline: t("Go back"),
           destructive: true,
           onSubmit: close,
         })

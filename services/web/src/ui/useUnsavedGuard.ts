@@ -29,6 +29,7 @@ export function confirmDiscard(discard: () => void) {
     title: t("Discard your changes?"),
     body: t("They have not been saved."),
     submit: t("Discard"),
+    decline: t("Go back"),
     destructive: true,
     onSubmit: discard,
   });
