@@ -52,7 +52,8 @@ func IndexKey(salt Salt, name byte, value string) int64 {
 const EveryoneTag = '@'
 
 // AttributionTag is the name under which a workflow's message is indexed if it names a user only as
-// its owner, in the first p tag. The value is that user's postgres.TagKey. No filter can use this name.
+// its owner, in the first p tag. The value is that user's postgres.TagKey. No filter can use this name. It is the
+// only key of a tag for which nostr.Tags.IsAttribution is true, so export and erasure search by it too.
 const AttributionTag = '~'
 
 // PusherTag is the name under which the relay's notice of a push is indexed. The value is the pusher's

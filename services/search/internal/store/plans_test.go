@@ -326,6 +326,11 @@ func literal(t *testing.T, arg any) string {
 		return list("bytea", len(a), func(i int) string { return bytes(a[i][:]) })
 	case []nostr.PubKey:
 		return list("bytea", len(a), func(i int) string { return bytes(a[i][:]) })
+	case *bool:
+		if a == nil {
+			return "NULL"
+		}
+		return strconv.FormatBool(*a)
 	case bool:
 		return strconv.FormatBool(a)
 	case int64, tenant.ID:

@@ -43,6 +43,18 @@ var scannedKinds = append(slices.Collect(maps.Keys(personFields)), nostr.KindVan
 // searched as text, because commitlog.Pack changes only runs of 64 hex digits.
 const isAssistantMessage = `(e.kind = 9 AND position('` + kind.AssistantTag + `'::bytea IN e.body) > 0)`
 
+// naming selects the ord and seq of the next @limit events after an ord that name a key in a p tag. The tag that
+// attributes the relay's message to a person is indexed under another name, and in older messages under both.
+func naming(key, after string) string {
+	tagged := func(name rune) string {
+		return `(SELECT ord, seq FROM ingest.event_tags
+            WHERE key = ingest.index_key(@community, '` + string(name) + `', ingest.tag_key(` + key + `))
+                AND community_id = @community AND ord > ` + after + `
+            ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES)`
+	}
+	return tagged('p') + ` UNION ` + tagged(commitlog.AttributionTag)
+}
+
 // scan is a pass over the events of a community that can be copies for some keys. It continues after Ord.
 type scan struct {
 	Community tenant.ID
@@ -79,10 +91,7 @@ FROM (
         ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES) AS record
     UNION ALL
     SELECT mention.* FROM unnest(@keys::bytea[]) AS k (pubkey) CROSS JOIN LATERAL (
-        SELECT ord, seq FROM ingest.event_tags
-        WHERE key = ingest.index_key(@community, 'p', ingest.tag_key(k.pubkey)) AND community_id = @community
-            AND ord > @ord
-        ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES) AS mention
+        `+naming("k.pubkey", "@ord")+`) AS mention
     ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES
 ) AS q
 LEFT JOIN ingest.events_by_seq(@community, q.seq) AS e ON true ORDER BY q.ord`,

@@ -61,10 +61,7 @@ SELECT ord, body FROM (
                 WHERE community_id = @community AND author_key = ingest.author_key(@pubkey) AND ord > @after
                 ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES)
             UNION ALL
-            (SELECT ord, seq, false FROM ingest.event_tags
-                WHERE key = ingest.index_key(@community, 'p', ingest.tag_key(@pubkey)) AND community_id = @community
-                    AND ord > @after
-                ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES)
+            SELECT ord, seq, false FROM (`+naming("@pubkey", "@after")+`) AS tagged
             ORDER BY ord FETCH FIRST (@limit) ROWS WITH TIES
         ) AS q
         LEFT JOIN ingest.events_by_seq(@community, q.seq) AS e
