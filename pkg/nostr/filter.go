@@ -59,12 +59,15 @@ func (f *Filter) Match(e *Event) bool {
 }
 
 func (c *TagCondition) match(tags Tags) bool {
-	for _, t := range tags {
-		if len(t) < 2 {
+	skipped := -1
+	if c.Name == 'p' {
+		skipped = tags.Attribution()
+	}
+	for i, t := range tags {
+		if len(t) < 2 || i == skipped {
 			continue
 		}
-		if code, ok := TagCode(t[0]); ok && code == c.Name && slices.Contains(c.Values, t[1]) &&
-			!tags.IsAttribution(t) {
+		if code, ok := TagCode(t[0]); ok && code == c.Name && slices.Contains(c.Values, t[1]) {
 			return true
 		}
 	}

@@ -1,6 +1,9 @@
 package nostr
 
-import "crypto/rand"
+import (
+	"crypto/rand"
+	"slices"
+)
 
 // MaxMessageLead is how far ahead of the clock a writer dates a message, in seconds. Other clients sort by
 // created_at, so the messages of a short burst need distinct seconds to appear in order.
@@ -22,8 +25,12 @@ func AttributionTags(owner PubKey) Tags {
 	return Tags{{"p", owner.String(), "", "owner"}, {"buzz:workflow", "true"}}
 }
 
-// IsAttribution reports whether t, one of tags, is the p tag of [AttributionTags]. It is no mention, so a filter's
-// #p does not match it, which is an exception to NIP-01.
-func (tags Tags) IsAttribution(t Tag) bool {
-	return len(t) > 3 && t[3] == "owner" && t[0] == "p" && tags.Count("buzz:workflow") > 0
+// Attribution returns the index of the p tag of [AttributionTags], or -1 if there is none. That tag is no mention,
+// so a filter's #p does not match it, which is an exception to NIP-01.
+func (tags Tags) Attribution() int {
+	i := slices.IndexFunc(tags, func(t Tag) bool { return t.Key() == "p" })
+	if i < 0 || len(tags[i]) < 4 || tags[i][3] != "owner" || tags.Count("buzz:workflow") == 0 {
+		return -1
+	}
+	return i
 }

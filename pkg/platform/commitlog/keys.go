@@ -53,7 +53,7 @@ const EveryoneTag = '@'
 
 // AttributionTag is the name under which a workflow's message is indexed if it names a user only as
 // its owner, in the first p tag. The value is that user's postgres.TagKey. No filter can use this name. It is the
-// only key of a tag for which nostr.Tags.IsAttribution is true, so export and erasure search by it too.
+// only key of the tag that nostr.Tags.Attribution finds, so export and erasure search by it too.
 const AttributionTag = '~'
 
 // PusherTag is the name under which the relay's notice of a push is indexed. The value is the pusher's
@@ -104,8 +104,9 @@ func hashKey(salt Salt, name byte, value []byte) int64 {
 func appendTagKeys(keys []int64, salt Salt, ev *Event) []int64 {
 	start := len(keys)
 	canMention := ev.ChannelID != 0 && slices.Contains(mentionKinds, ev.Event.Kind)
-	for _, tag := range ev.Event.Tags {
-		if code, ok := nostr.TagCode(tag.Key()); ok && len(tag) > 1 && code != 'h' && !ev.Event.Tags.IsAttribution(tag) {
+	skipped := ev.Event.Tags.Attribution()
+	for i, tag := range ev.Event.Tags {
+		if code, ok := nostr.TagCode(tag.Key()); ok && len(tag) > 1 && code != 'h' && i != skipped {
 			key := IndexKey(salt, code, tag[1])
 			keys = append(keys, key)
 			if canMention && (tag.Key() == "p" || tag.Key() == api.GroupTag) {

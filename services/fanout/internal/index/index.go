@@ -199,9 +199,10 @@ func (x *Index[V]) lookup(e *nostr.Event) []*posting[V] {
 		x.hit(x.postings[key{dim: dimID, kind: anyKind, value: string(e.ID[:])}])
 	}
 	if x.dims[dimTag] > 0 {
-		for _, t := range e.Tags {
+		skipped := e.Tags.Attribution()
+		for i, t := range e.Tags {
 			code, ok := nostr.TagCode(t.Key())
-			if !ok || len(t) < 2 || x.tags[code] == 0 || e.Tags.IsAttribution(t) {
+			if !ok || len(t) < 2 || x.tags[code] == 0 || i == skipped {
 				continue
 			}
 			x.hit(x.postings[key{dim: dimTag, tag: code, kind: kind, value: t[1]}])
