@@ -590,7 +590,7 @@ paths:
     get:
       operationId: ListInvites
       tags: [invite]
-      summary: Lists the invites that can still be claimed, latest expiry first
+      summary: Lists the invites that can still be claimed, newest first
       description: 'Caller: moderator.'
       security: [{nip98: []}, {apiToken: [account]}]
       responses:
@@ -658,6 +658,23 @@ paths:
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Claimed'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/invites/revoke:
+    post:
+      operationId: RevokeInviteLink
+      tags: [invite]
+      summary: Is like RevokeInvite, in the form that Buzz's apps use
+      description: 'It also takes the invite''s code. Caller: moderator. Maximum body: 4 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/InviteSelector'}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/RevokedInvite'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /api/invites/{id}:
@@ -3769,7 +3786,9 @@ components:
       properties:
         id: {type: string}
         name: {type: string}
-        type: {type: string, description: 'type is stream, forum, workflow or dm.'}
+        type:
+          type: string
+          description: type is stream, forum, workflow, dm or system. A system channel is listed only if the query has its id.
         about: {type: string}
         topic: {type: string}
         private: {type: boolean}
@@ -3778,12 +3797,15 @@ components:
           type: boolean
           description: closed means that joining needs an invite, and restricted that only members can post.
         restricted: {type: boolean}
+        join_role:
+          type: string
+          description: join_role is guest for an announcement channel, in which those who join only read and react. It is absent if they become members.
         ttl:
           type: integer
           description: ttl is the idle time in seconds after which the channel is archived.
         role:
           type: string
-          description: role is the caller's role in the channel. It is absent for a non-member.
+          description: role is the caller's role in the channel. It is absent for a non-member. A guest only reads.
         stands_in:
           type: boolean
           description: stands_in is true if the caller has an owner's powers, because the channel has no owner.
@@ -3948,6 +3970,7 @@ components:
         - kind_not_accepted
         - stale_version
         - channel_membership_required
+        - channel_read_only
         - channel_owner_required
         - channel_invite_required
         - channel_archived
@@ -4096,6 +4119,7 @@ components:
         - `kind_not_accepted` means that the community does not accept the event's kind.
         - `stale_version` means that the command is based on a version that was replaced.
         - `channel_membership_required` means that the user is not in the channel, or that it does not exist.
+        - `channel_read_only` means that the user can read the channel, but not write in it.
         - `channel_owner_required` means that only the channel's owners may do this.
         - `channel_invite_required` means that joining needs an invite code, or that the channel does not exist.
         - `channel_archived` means that the channel is read-only.
@@ -5002,20 +5026,40 @@ components:
       properties:
         id:
           type: string
-          description: id consists of 16 hex digits, and also identifies the invite in the audit log.
+          description: id has the form of a UUID, and also identifies the invite in the audit log.
         role: {type: string, description: role is member or guest.}
         created_by: {type: string, pattern: '^[0-9a-f]{64}$'}
-        expires_at: {type: integer, description: expires_at is in Unix seconds.}
-        uses: {type: integer, description: uses is the number of claims so far.}
-        max_uses:
+        created_at:
           type: integer
-          description: max_uses is omitted for an unlimited invite.
+          description: created_at and expires_at are in Unix seconds.
+        expires_at: {type: integer}
+        uses:
+          type: integer
+          description: uses is the number of claims so far. use_count repeats it for Buzz's apps.
+        use_count: {type: integer}
+        max_uses:
+          oneOf: [{type: integer}, {type: "null"}]
+          description: max_uses is null for an unlimited invite.
+        status:
+          type: string
+          description: status is always active, and revoked_at always null.
+        revoked_at: {oneOf: [{type: integer}, {type: "null"}]}
         channels:
           items: {type: string}
           type: array
           description: channels holds the IDs of those of the invite's channels that the caller can see.
       type: object
-      required: [id, role, created_by, expires_at, uses]
+      required:
+        - id
+        - role
+        - created_by
+        - created_at
+        - expires_at
+        - uses
+        - use_count
+        - max_uses
+        - status
+        - revoked_at
       description: Invite is an invite that can still be claimed.
     InviteCode:
       properties: {code: {type: string}}
@@ -5023,9 +5067,13 @@ components:
       required: [code]
       description: InviteCode is the secret of an invite.
     InviteList:
-      properties: {invites: {items: {$ref: '#/components/schemas/Invite'}, type: array}}
+      properties:
+        invites: {items: {$ref: '#/components/schemas/Invite'}, type: array}
+        next_before:
+          oneOf: [{type: string}, {type: "null"}]
+          description: next_before is always null, because the list has one page.
       type: object
-      required: [invites]
+      required: [invites, next_before]
       description: InviteList lists invites.
     InviteRequest:
       properties:
@@ -5042,8 +5090,16 @@ components:
           items: {type: string}
           type: array
           description: channels holds the IDs of up to 10 channels that a new guest joins. The caller must be an owner or admin of each, now and when the invite is used. A key that has been in the community before joins none. A member with a company account also joins them, and keeps their role.
+        never_expires:
+          type: boolean
+          description: never_expires is always refused, even with confirm_never_expires.
+        confirm_never_expires: {type: boolean}
       type: object
       description: InviteRequest limits a new invite. The zero value is valid.
+    InviteSelector:
+      properties: {id: {type: string}, code: {type: string}}
+      type: object
+      description: InviteSelector selects an invite by either its ID or its code.
     JoinPolicy:
       properties:
         terms_markdown:
@@ -5316,6 +5372,7 @@ components:
       description: NameLookup selects users.
     NewInvite:
       properties:
+        invite_id: {type: string, description: invite_id is as in Invite.}
         code: {type: string}
         expires_at: {type: integer, description: expires_at is in Unix seconds.}
         max_uses:
@@ -5324,7 +5381,7 @@ components:
         uses_remaining: {oneOf: [{type: integer}, {type: "null"}]}
         url: {type: string}
       type: object
-      required: [code, expires_at, max_uses, uses_remaining, url]
+      required: [invite_id, code, expires_at, max_uses, uses_remaining, url]
       description: NewInvite is an invite with its code, which the relay does not store.
     NotificationAccount:
       properties:
@@ -6100,6 +6157,13 @@ components:
       type: object
       required: [host]
       description: RetentionChange sets a channel's retention period. A preview can omit the channel to try a period for the whole community.
+    RevokedInvite:
+      properties:
+        id: {type: string}
+        revoked_at: {type: integer, description: revoked_at is in Unix seconds.}
+      type: object
+      required: [id, revoked_at]
+      description: RevokedInvite is the result of a revocation.
     Run:
       properties:
         id: {type: string, format: uuid}

@@ -18,6 +18,7 @@ import { Heading, Welcome } from "../ui/layout";
 import { Markdown } from "../ui/Markdown";
 import { Async, Loading } from "../ui/states";
 import { LostKeyButton } from "./LostKey";
+import { OpenInBuzz } from "./OpenInBuzz";
 import { NewKey, SignInChoices } from "./SignIn";
 
 async function acceptPolicy(code: string, policy: JoinPolicy): Promise<string> {
@@ -75,7 +76,11 @@ export function Invite({ code, community }: { code: string; community: Community
   return (
     <IfInviteWorks code={code}>
       <Async result={result}>
-        {() => <SignInChoices community={community} terms={<Terms policy={policy} />} onCreate={setName} />}
+        {() => (
+          <SignInChoices community={community} terms={<Terms policy={policy} />} onCreate={setName}>
+            <Handover code={code} policy={policy} />
+          </SignInChoices>
+        )}
       </Async>
     </IfInviteWorks>
   );
@@ -124,11 +129,17 @@ function Join({ code, policy, failure }: { code: string; policy?: JoinPolicy; fa
           )}
         </>
       )}
+      {!failure && <Handover code={code} policy={policy} />}
       <Anchor component={Link} to="/" size="sm" ta="center">
         {t("Not now")}
       </Anchor>
     </Welcome>
   );
+}
+
+function Handover({ code, policy }: { code: string; policy?: JoinPolicy }) {
+  const terms = policy && { fields: <Terms policy={policy} />, accept: () => acceptPolicy(code, policy) };
+  return <OpenInBuzz code={code} terms={terms} />;
 }
 
 /** The join policy, with checkboxes without which its form cannot be submitted. */

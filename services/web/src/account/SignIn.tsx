@@ -41,7 +41,12 @@ interface NewAccountProps {
 }
 
 /** Offers a new account first, then the ways back into an existing one, and then Nostr's signers. */
-export function SignInChoices({ community, terms, onCreate }: NewAccountProps & { community: Community }) {
+export function SignInChoices({
+  community,
+  terms,
+  onCreate,
+  children,
+}: NewAccountProps & { community: Community; children?: ReactNode }) {
   const name = useCommunityName();
   const unnamed = useIsUnnamed();
   const [usesNostr, setUsesNostr] = useState(false);
@@ -68,6 +73,7 @@ export function SignInChoices({ community, terms, onCreate }: NewAccountProps & 
         {t("I already use Nostr")}
       </Anchor>
       {usesNostr && <Signers />}
+      {children}
     </Welcome>
   );
 }

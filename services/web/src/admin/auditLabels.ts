@@ -45,6 +45,8 @@ const actionLabels = (): Record<string, string> => ({
   "event.banned": t("Content removed"),
   "event.created": t("Posted"),
   "event.deleted": t("Content deleted"),
+  "event.pinned": t("Message pinned"),
+  "event.unpinned": t("Message unpinned"),
   "group.created": t("Group created"),
   "group.deleted": t("Group deleted"),
   "group.linked": t("Group linked to a channel"),

@@ -14,6 +14,7 @@ import { submit, subscribe } from "../relay/socket";
 import { type Channel, channelPath, useChannel, useChannelLoading } from "../state/channels";
 import { canvasDraftId, type Draft, emptyDraft, useDraft } from "../state/drafts";
 import { sendMessage } from "../state/outbox";
+import { mayPost } from "../state/posting";
 import { cleanText, merge } from "../text/merge";
 import { ActionButton, openDialog, showError } from "../ui/actions";
 import { useChannelLabel } from "../ui/ChannelLabel";
@@ -179,7 +180,7 @@ function Document({ channel }: { channel: Channel }) {
       <Button component={Link} to={channelPath(channel.id)} size="xs" variant="default">
         {t("Messages")}
       </Button>
-      {canvas !== undefined && !editor && !picked && !channel.archived && (
+      {canvas !== undefined && !editor && !picked && mayPost(channel) && (
         <Button size="xs" onClick={() => update(() => ({ text: ticked, base: version }))}>
           {t("Edit canvas")}
         </Button>
@@ -197,7 +198,7 @@ function Document({ channel }: { channel: Channel }) {
             <Button size="xs" variant="default" onClick={back}>
               {t("Show current")}
             </Button>
-            {!channel.archived && picked.content.trim() && (
+            {mayPost(channel) && picked.content.trim() && (
               <ActionButton variant="filled" action={() => storeWithoutDraft(picked.content).then(back)}>
                 {t("Restore")}
               </ActionButton>
@@ -235,7 +236,7 @@ function Document({ channel }: { channel: Channel }) {
             <Version
               canvas={canvas && { ...canvas, content: ticked }}
               isSaving={ticks.length > 0}
-              onTick={editor || channel.archived ? undefined : onTick}
+              onTick={editor || !mayPost(channel) ? undefined : onTick}
               onVersions={openVersions}
             />
           )}

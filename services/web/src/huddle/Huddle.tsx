@@ -6,6 +6,7 @@ import { Link } from "wouter";
 import { t, tContext } from "../i18n";
 import { type Channel, channelPath, useChannel, useChannelName } from "../state/channels";
 import { useMyRole } from "../state/people";
+import { mayPost } from "../state/posting";
 import { IconButton } from "../ui/actions";
 import { Boundary } from "../ui/Boundary";
 import { Avatar, Name, useNamesTooltip } from "../ui/people";
@@ -24,7 +25,7 @@ export function HuddleButton({ channel }: { channel: Channel }) {
   useEffect(() => {
     latest.current = huddle;
   }, [huddle]);
-  if (!loaded || inHuddle || channel.archived || (channel.restricted && !channel.joined)) return null;
+  if (!loaded || inHuddle || !mayPost(channel) || (channel.restricted && !channel.joined)) return null;
   const onClick = () => join(channel.id, () => latest.current?.id);
   if (!huddle)
     return isGuest ? null : <IconButton icon={Headphones} label={t("Start huddle")} onClick={onClick} />;

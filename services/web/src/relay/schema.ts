@@ -636,7 +636,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Lists the invites that can still be claimed, latest expiry first
+         * Lists the invites that can still be claimed, newest first
          * @description Caller: moderator.
          */
         get: operations["ListInvites"];
@@ -706,6 +706,26 @@ export interface paths {
          * @description Caller: any key. Maximum body: 4 KiB.
          */
         post: operations["ClaimInvite"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/invites/revoke": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Is like RevokeInvite, in the form that Buzz's apps use
+         * @description It also takes the invite's code. Caller: moderator. Maximum body: 4 KiB.
+         */
+        post: operations["RevokeInviteLink"];
         delete?: never;
         options?: never;
         head?: never;
@@ -4165,7 +4185,7 @@ export interface components {
         Channel: {
             id: string;
             name: string;
-            /** @description type is stream, forum, workflow or dm. */
+            /** @description type is stream, forum, workflow, dm or system. A system channel is listed only if the query has its id. */
             type: string;
             about?: string;
             topic?: string;
@@ -4174,9 +4194,11 @@ export interface components {
             /** @description closed means that joining needs an invite, and restricted that only members can post. */
             closed?: boolean;
             restricted?: boolean;
+            /** @description join_role is guest for an announcement channel, in which those who join only read and react. It is absent if they become members. */
+            join_role?: string;
             /** @description ttl is the idle time in seconds after which the channel is archived. */
             ttl?: number;
-            /** @description role is the caller's role in the channel. It is absent for a non-member. */
+            /** @description role is the caller's role in the channel. It is absent for a non-member. A guest only reads. */
             role?: string;
             /** @description stands_in is true if the caller has an owner's powers, because the channel has no owner. */
             stands_in?: boolean;
@@ -4311,6 +4333,7 @@ export interface components {
          *     - `kind_not_accepted` means that the community does not accept the event's kind.
          *     - `stale_version` means that the command is based on a version that was replaced.
          *     - `channel_membership_required` means that the user is not in the channel, or that it does not exist.
+         *     - `channel_read_only` means that the user can read the channel, but not write in it.
          *     - `channel_owner_required` means that only the channel's owners may do this.
          *     - `channel_invite_required` means that joining needs an invite code, or that the channel does not exist.
          *     - `channel_archived` means that the channel is read-only.
@@ -4395,7 +4418,7 @@ export interface components {
          *     - `branch_invalid` means that the text is not a branch name, or a pattern of branches or tags.
          * @enum {string}
          */
-        Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "incomplete" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "metadata_not_removed" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "approval_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "accounts_stranded" | "declared" | "clock_skew" | "banned" | "sign_in_required" | "first_sign_in" | "second_account" | "key_self_held" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "event_removed" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required" | "name_required" | "name_invalid" | "text_too_long" | "number_too_large" | "too_many_items" | "lifetime_too_long" | "quota_reached" | "huddle_limit" | "huddle_ended" | "channel_name_taken" | "channel_name_archived" | "name_taken" | "name_managed" | "handle_invalid" | "icon_invalid" | "network_invalid" | "scopes_empty" | "scope_not_per_channel" | "default_channel_invalid" | "email_invalid" | "email_disabled" | "email_managed" | "email_limit" | "code_wrong" | "code_expired" | "quiet_hours_invalid" | "time_zone_unknown" | "too_many_keywords" | "keyword_invalid" | "too_many_levels" | "pause_too_long" | "not_for_guests" | "target_not_person" | "agent_role_too_high" | "agents_disabled" | "escrow_disabled" | "owner_cannot_leave" | "records_kept" | "key_export_disabled" | "target_outranks" | "target_deactivated" | "target_offboarded" | "key_replaced" | "key_in_use" | "recovery_code_invalid" | "second_admin_required" | "takeover_disabled" | "account_not_admitted" | "account_deactivated" | "other_account" | "sign_in_expired" | "issuer_unusable" | "domain_invalid" | "command_taken" | "workflow_disabled" | "workflow_owner_required" | "secret_invalid" | "origin_invalid" | "already_decided" | "self_approval" | "repository_name_invalid" | "repository_name_taken" | "branch_invalid";
+        Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "incomplete" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "metadata_not_removed" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "approval_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "accounts_stranded" | "declared" | "clock_skew" | "banned" | "sign_in_required" | "first_sign_in" | "second_account" | "key_self_held" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_read_only" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "event_removed" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required" | "name_required" | "name_invalid" | "text_too_long" | "number_too_large" | "too_many_items" | "lifetime_too_long" | "quota_reached" | "huddle_limit" | "huddle_ended" | "channel_name_taken" | "channel_name_archived" | "name_taken" | "name_managed" | "handle_invalid" | "icon_invalid" | "network_invalid" | "scopes_empty" | "scope_not_per_channel" | "default_channel_invalid" | "email_invalid" | "email_disabled" | "email_managed" | "email_limit" | "code_wrong" | "code_expired" | "quiet_hours_invalid" | "time_zone_unknown" | "too_many_keywords" | "keyword_invalid" | "too_many_levels" | "pause_too_long" | "not_for_guests" | "target_not_person" | "agent_role_too_high" | "agents_disabled" | "escrow_disabled" | "owner_cannot_leave" | "records_kept" | "key_export_disabled" | "target_outranks" | "target_deactivated" | "target_offboarded" | "key_replaced" | "key_in_use" | "recovery_code_invalid" | "second_admin_required" | "takeover_disabled" | "account_not_admitted" | "account_deactivated" | "other_account" | "sign_in_expired" | "issuer_unusable" | "domain_invalid" | "command_taken" | "workflow_disabled" | "workflow_owner_required" | "secret_invalid" | "origin_invalid" | "already_decided" | "self_approval" | "repository_name_invalid" | "repository_name_taken" | "branch_invalid";
         /** @description Command describes a message that starts a workflow, such as "/deploy api 1.5". */
         Command: {
             /** @description name has no slash. */
@@ -4986,17 +5009,22 @@ export interface components {
         };
         /** @description Invite is an invite that can still be claimed. */
         Invite: {
-            /** @description id consists of 16 hex digits, and also identifies the invite in the audit log. */
+            /** @description id has the form of a UUID, and also identifies the invite in the audit log. */
             id: string;
             /** @description role is member or guest. */
             role: string;
             created_by: string;
-            /** @description expires_at is in Unix seconds. */
+            /** @description created_at and expires_at are in Unix seconds. */
+            created_at: number;
             expires_at: number;
-            /** @description uses is the number of claims so far. */
+            /** @description uses is the number of claims so far. use_count repeats it for Buzz's apps. */
             uses: number;
-            /** @description max_uses is omitted for an unlimited invite. */
-            max_uses?: number;
+            use_count: number;
+            /** @description max_uses is null for an unlimited invite. */
+            max_uses: number | null;
+            /** @description status is always active, and revoked_at always null. */
+            status: string;
+            revoked_at: number | null;
             /** @description channels holds the IDs of those of the invite's channels that the caller can see. */
             channels?: string[];
         };
@@ -5007,6 +5035,8 @@ export interface components {
         /** @description InviteList lists invites. */
         InviteList: {
             invites: components["schemas"]["Invite"][];
+            /** @description next_before is always null, because the list has one page. */
+            next_before: string | null;
         };
         /** @description InviteRequest limits a new invite. The zero value is valid. */
         InviteRequest: {
@@ -5018,6 +5048,14 @@ export interface components {
             role?: string;
             /** @description channels holds the IDs of up to 10 channels that a new guest joins. The caller must be an owner or admin of each, now and when the invite is used. A key that has been in the community before joins none. A member with a company account also joins them, and keeps their role. */
             channels?: string[];
+            /** @description never_expires is always refused, even with confirm_never_expires. */
+            never_expires?: boolean;
+            confirm_never_expires?: boolean;
+        };
+        /** @description InviteSelector selects an invite by either its ID or its code. */
+        InviteSelector: {
+            id?: string;
+            code?: string;
         };
         /** @description JoinPolicy holds the terms that a user must accept before claiming an invite. */
         JoinPolicy: {
@@ -5203,6 +5241,8 @@ export interface components {
         };
         /** @description NewInvite is an invite with its code, which the relay does not store. */
         NewInvite: {
+            /** @description invite_id is as in Invite. */
+            invite_id: string;
             code: string;
             /** @description expires_at is in Unix seconds. */
             expires_at: number;
@@ -5734,6 +5774,12 @@ export interface components {
             channel?: string;
             /** @description days is 0 for forever, and -1 for the community's period. A preview can omit it. */
             days?: number;
+        };
+        /** @description RevokedInvite is the result of a revocation. */
+        RevokedInvite: {
+            id: string;
+            /** @description revoked_at is in Unix seconds. */
+            revoked_at: number;
         };
         /** @description Run is one execution of a workflow. Times are in Unix seconds. */
         Run: {
@@ -6658,6 +6704,7 @@ export type Invite = components['schemas']['Invite'];
 export type InviteCode = components['schemas']['InviteCode'];
 export type InviteList = components['schemas']['InviteList'];
 export type InviteRequest = components['schemas']['InviteRequest'];
+export type InviteSelector = components['schemas']['InviteSelector'];
 export type JoinPolicy = components['schemas']['JoinPolicy'];
 export type JoinPolicyResponse = components['schemas']['JoinPolicyResponse'];
 export type KeyRequest = components['schemas']['KeyRequest'];
@@ -6738,6 +6785,7 @@ export type RestoredRepository = components['schemas']['RestoredRepository'];
 export type Restriction = components['schemas']['Restriction'];
 export type Retention = components['schemas']['Retention'];
 export type RetentionChange = components['schemas']['RetentionChange'];
+export type RevokedInvite = components['schemas']['RevokedInvite'];
 export type Run = components['schemas']['Run'];
 export type RunCursor = components['schemas']['RunCursor'];
 export type RunList = components['schemas']['RunList'];
@@ -7796,6 +7844,31 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Claimed"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    RevokeInviteLink: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["InviteSelector"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RevokedInvite"];
                 };
             };
             default: components["responses"]["Error"];

@@ -53,6 +53,8 @@ export interface Channel extends Membership {
   closed: boolean;
   /** Only members can post. */
   restricted: boolean;
+  /** Those who join only read and react. */
+  announcement?: boolean;
   joined: boolean;
   /** When the settings last changed, in Unix seconds. */
   updatedAt: number;
@@ -105,6 +107,7 @@ function parseChannel(event: Event, membership: Membership, me: string, pins?: E
     archived: has("archived"),
     closed: has("closed"),
     restricted: has("restricted"),
+    announcement: tagValue(event, "join_role") === "guest",
     joined: Boolean(role),
     role,
     standsIn,

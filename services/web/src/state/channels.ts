@@ -79,6 +79,7 @@ function fromListed({ id, name, type, about = "", topic, role, ...listed }: List
     archived: Boolean(listed.archived),
     closed: Boolean(listed.closed),
     restricted: Boolean(listed.restricted),
+    announcement: listed.join_role === "guest",
     joined: Boolean(role),
     role,
     standsIn: listed.stands_in,

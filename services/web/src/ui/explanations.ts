@@ -103,6 +103,7 @@ function explanations(): Record<Exclude<Code, Worded>, string> {
     target_event_not_found: t("The message no longer exists, or you cannot delete it."),
     successor_required: t("This person cannot get a key through company sign-in. Enter their recovery code."),
     already_member: t("This person is already a member. Reload the page to see their role."),
+    channel_read_only: t("You can read this channel, but not post in it."),
     channel_membership_required: t("You are not a member of this channel."),
     channel_admin_required: t("Only the channel's owners and admins can do this."),
     channel_owner_required: t("Only an owner of the channel can do this."),

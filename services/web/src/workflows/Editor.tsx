@@ -11,6 +11,7 @@ import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { ensureJoined, useAllChannels, useChannel, useManages } from "../state/channels";
 import { isManager, useProfile } from "../state/people";
+import { mayPost } from "../state/posting";
 import { merge } from "../text/merge";
 import { Form, openForm } from "../ui/actions";
 import { askAboutConflicts } from "../ui/conflicts";
@@ -113,7 +114,7 @@ function DefinitionForm({ workflow, original }: { workflow?: Workflow; original?
   const [debounced] = useDebouncedValue(source, 400);
   const { data: problems, error } = useSWRImmutable(debounced === source && { source }, validate);
   const channels =
-    useAllChannels(!workflow).data?.filter(({ type, archived }) => type !== "direct" && !archived) ?? [];
+    useAllChannels(!workflow).data?.filter((channel) => channel.type !== "direct" && mayPost(channel)) ?? [];
   const current = useChannel(workflow?.channel ?? "");
   const channel = workflow ? current : (channels.find(({ id }) => id === draft.channel) ?? channels[0]);
   const forBot = useManagesForBot(workflow);

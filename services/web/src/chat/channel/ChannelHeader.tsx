@@ -40,6 +40,7 @@ function ChannelActions({ channel }: { channel: Channel }) {
   return (
     <>
       {channel.archived && <Status tone="warn">{t("Archived")}</Status>}
+      {channel.announcement && <Status>{t("Announcements")}</Status>}
       {channel.peers.length === 1 ? (
         <StandingBadge pubkey={channel.peers[0] ?? ""} />
       ) : (

@@ -122,7 +122,7 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
         <Menu.Item leftSection={<NotebookText />} onClick={() => navigate(`/canvas/${channel.id}`)}>
           {t("Canvas")}
         </Menu.Item>
-        {editable && role && (
+        {editable && role && role !== "guest" && (
           <Menu.Item leftSection={<Pencil />} onClick={() => openEditChannel(channel, manages)}>
             {t("Edit channel")}
           </Menu.Item>

@@ -52,9 +52,7 @@ function PinnedList({ id }: { id: string }) {
   if (!channel?.pins.length) {
     return (
       <Empty icon={Pin} title={t("No pinned messages")}>
-        {channel?.type === "direct"
-          ? t("You can pin a message from its toolbar.")
-          : t("Owners and admins can pin a message from its toolbar.")}
+        {t("Members who can post can pin a message from its toolbar.")}
       </Empty>
     );
   }

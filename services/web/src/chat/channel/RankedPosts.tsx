@@ -9,6 +9,7 @@ import type { ThreadSummary } from "../../relay/schema";
 import { subscribe } from "../../relay/socket";
 import { fetchHistory } from "../../state/activity";
 import { type Channel, channelPath } from "../../state/channels";
+import { mayPost } from "../../state/posting";
 import { type Order, type RankedPost, rankPosts } from "../../state/ranking";
 import { fetchVotes } from "../../state/votes";
 import { formatDateTime, formatRecent } from "../../ui/format";
@@ -104,7 +105,7 @@ export function RankedPosts({ channel, order, onPost }: { channel: Channel; orde
                 {t("Look further back")}
               </Button>
             )}
-            {!channel.archived && (
+            {mayPost(channel) && (
               <Button size="xs" onClick={onPost}>
                 {t("New post")}
               </Button>

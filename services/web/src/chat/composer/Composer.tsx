@@ -13,6 +13,7 @@ import { useMentions } from "../../state/mentions";
 import { typingTimeoutMs, useFeed } from "../../state/messages";
 import { sendMessage } from "../../state/outbox";
 import { markedName, useProfiles } from "../../state/people";
+import { onlyReads } from "../../state/posting";
 import { linkedIds, quoteTags } from "../../state/quotes";
 import { threadRoot } from "../../state/threads";
 import { showError } from "../../ui/actions";
@@ -124,6 +125,14 @@ export function Composer({ channel, thread }: ComposerProps) {
     return (
       <Text c="dimmed" ta="center" p="lg">
         {t("This channel is archived.")}
+      </Text>
+    );
+  if (onlyReads(channel))
+    return (
+      <Text c="dimmed" ta="center" p="lg">
+        {channel.announcement
+          ? t("This is an announcement channel. You can read and react, but not post.")
+          : t("You can read this channel, but not post in it.")}
       </Text>
     );
   const title = isPost && (

@@ -29,7 +29,7 @@ export function useMayAddPeople(channel?: Channel): boolean {
   const role = useChannelRole(channel);
   const isGuest = useIsGuest() || role === "guest";
   if (!channel || channel.type === "direct" || channel.archived || isGuest) return false;
-  return Boolean(role) || !channel.closed;
+  return Boolean(role) || !(channel.closed || channel.announcement);
 }
 
 function ChannelMembers({ id }: { id: string }) {
@@ -61,8 +61,8 @@ function ChannelMembers({ id }: { id: string }) {
           <Group component="li" key={person.pubkey} justify="space-between" wrap="nowrap" mih={28}>
             <Person pubkey={person.pubkey} name={person.name} />
             <Group gap="xs" flex="none">
-              {person.role !== "member" && person.role !== person.shown?.standing && editable && (
-                <Status>{roleLabel(person.role ?? "")}</Status>
+              {person.role !== "member" && editable && (
+                <Status>{person.role === "guest" ? t("Read-only") : roleLabel(person.role ?? "")}</Status>
               )}
               {editable && isManager(role) && !isLastOwner(person) && (
                 <MemberMenu channel={channel} person={person} isOwner={role === "owner"} />
@@ -101,7 +101,7 @@ function MemberMenu({ channel, person, isOwner }: { channel: Channel; person: Li
     owner: t("Make owner"),
     admin: t("Make admin"),
     member: t("Make member"),
-    guest: t("Make guest"),
+    guest: t("Make read-only"),
   };
   return (
     <Menu width={200}>

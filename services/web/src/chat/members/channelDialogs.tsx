@@ -8,12 +8,15 @@ import { type Channel, changeChannel, channelPath, openConversation } from "../.
 import { searchPath } from "../../state/links";
 import { hasOtherOwner, membersOf, useMembers } from "../../state/members";
 import { profileOf } from "../../state/people";
-import { openForm } from "../../ui/actions";
+import { type Fields, openForm } from "../../ui/actions";
 import { PeopleField, PersonSelect } from "../../ui/PersonSelect";
 import { peopleTags } from "../../ui/people";
+import { AnnouncementFields, makeReaders } from "./announcements";
 
 /** Has the relay refuse a name that another channel has, if the user can see that channel. */
 const nameTags = (name: string) => [["name", name], ["unique_name"]];
+
+const joinRole = (field: Fields) => (field("announcement") ? "guest" : "member");
 
 const privateField = (checked: boolean, onChange?: (checked: boolean) => void) => (
   <Checkbox
@@ -40,6 +43,7 @@ export function openCreateChannel() {
         />
         <TextInput name="about" label={t("Description")} placeholder={t("What is it for?")} />
         {privateField(false)}
+        <AnnouncementFields />
         <Checkbox
           name="forum"
           label={t("Forum")}
@@ -55,6 +59,7 @@ export function openCreateChannel() {
         ...nameTags(field("name")),
         ["about", field("about")],
         ["channel_type", field("forum") ? "forum" : "stream"],
+        ["join_role", joinRole(field)],
         [visibility],
       );
       navigate(channelPath(id));
@@ -109,7 +114,7 @@ function StaysPrivateField({ channel }: { channel: Channel }) {
   );
 }
 
-/** Any member can set the topic. Managers get the other settings too. */
+/** Any member who posts can set the topic. Managers get the other settings too. */
 export function openEditChannel(channel: Channel, manages: boolean) {
   const isPrivate = channel.type === "private";
   const topic = channel.topic === channel.about ? "" : channel.topic;
@@ -134,18 +139,22 @@ export function openEditChannel(channel: Channel, manages: boolean) {
         />
         {manages && <TextInput name="about" label={t("Description")} defaultValue={channel.about} />}
         {manages && (isPrivate ? <StaysPrivateField channel={channel} /> : privateField(false))}
+        {manages && <AnnouncementFields channel={channel} />}
       </>
     ),
     submit: t("Save"),
-    onSubmit: (field) => {
+    onSubmit: async (field) => {
       // An unchanged field would undo what someone else has saved since the dialog opened.
       const tags = field("topic") === topic.trim() ? [] : [["topic", field("topic")]];
       if (manages) {
         if (field("about") !== channel.about.trim()) tags.push(["about", field("about")]);
         if (field("name") !== channel.name.trim()) tags.push(...nameTags(field("name")));
         if (Boolean(field("private")) !== isPrivate) tags.push([isPrivate ? "public" : "private"]);
+        if (Boolean(field("announcement")) !== Boolean(channel.announcement))
+          tags.push(["join_role", joinRole(field)]);
       }
-      return tags.length > 0 && changeChannel(Kind.EditMetadata, ["h", channel.id], ...tags);
+      if (tags.length > 0) await changeChannel(Kind.EditMetadata, ["h", channel.id], ...tags);
+      if (field("readers")) await makeReaders(channel.id);
     },
   });
 }

@@ -17,6 +17,7 @@ import { groups } from "../../state/mentions";
 import { useAnnotations, useThreadSummary } from "../../state/messages";
 import { useUnsent } from "../../state/outbox";
 import { usePeople, useProfile } from "../../state/people";
+import { mayPost } from "../../state/posting";
 import { cardsOf } from "../../state/quotes";
 import { useTurns } from "../../state/turns";
 import { candidatesIn } from "../../text/references";
@@ -140,7 +141,7 @@ export const Message = memo(function Message({ event, channel, inThread, follows
         <Reactions message={event} reactions={reactions} />
         {(isPost || event.kind === Kind.ForumComment) && !unsent ? (
           <div className="message-footer">
-            <Votes message={event} disabled={channel.archived} />
+            <Votes message={event} disabled={!mayPost(channel)} />
             {replies}
           </div>
         ) : (

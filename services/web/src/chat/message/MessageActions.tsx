@@ -27,6 +27,7 @@ import { type Channel, hasJoined, useManages } from "../../state/channels";
 import { updateDraft } from "../../state/drafts";
 import { messagePath, showScope } from "../../state/links";
 import { feedOf, useAnnotations } from "../../state/messages";
+import { mayPost, mayReact, onlyReads } from "../../state/posting";
 import { forwardedId } from "../../state/quotes";
 import { draftFor } from "../../state/saved";
 import { threadRoot } from "../../state/threads";
@@ -167,16 +168,17 @@ function useActions({ message, channel, inThread }: ActionsProps) {
   const offered = (...actions: (Action | false | undefined)[]) => actions.filter((action) => !!action);
   return {
     frequent: offered(
-      !inThread && { label: t("Reply in thread"), icon: MessageSquareReply, run: openThread },
+      !inThread &&
+        !onlyReads(channel) && { label: t("Reply in thread"), icon: MessageSquareReply, run: openThread },
       isEditable(message) &&
-        !channel.archived && {
+        mayPost(channel) && {
           label: t("Edit"),
           icon: Pencil,
           run: () => startEditing(editKey(message, inThread)),
         },
     ),
     personal: offered(
-      !channel.archived && { label: t("Quote"), icon: TextQuote, run: quote },
+      mayPost(channel) && { label: t("Quote"), icon: TextQuote, run: quote },
       {
         label: t("Forward"),
         icon: Forward,
@@ -219,7 +221,7 @@ export function MessageToolbar(props: ActionsProps & { reactions: Event[] }) {
   );
   return (
     <div className="message-actions">
-      {!props.channel.archived && (
+      {mayReact(props.channel) && (
         <>
           <QuickReactions count={3} onPick={react} />
           <EmojiButton icon={SmilePlus} label={t("Add reaction")} onPick={react} />
@@ -294,7 +296,7 @@ function Sheet(props: ActionsProps) {
       {level === "first" ? (
         <>
           <Reactors reactions={reactions} />
-          {!channel.archived && (
+          {mayReact(channel) && (
             <div className="sheet-reactions">
               <QuickReactions count={5} onPick={react} />
               <IconButton icon={SmilePlus} label={t("Add reaction")} onClick={() => setLevel("emoji")} />
