@@ -79,12 +79,17 @@ var matrixColumns = []column{
 	},
 	{name: "demoted in the community", revoke: (*scene).demote, lacks: moderate},
 	{
-		name: "demoted to a guest of the channel",
+		name: "demoted to a guest of the channel", session: true,
+		revoke: (*scene).makeReader,
+		lacks:  channelRights&^readChannel | moderate,
+	},
+	{
+		name: "reader of an announcement channel",
 		revoke: func(s *scene) {
-			s.demote()
-			s.command(s.owner, nostr.KindPutUser, s.inChannel(), pTag(s.key("person")), nostrtest.Tag("role", "guest"))
+			s.command(s.owner, nostr.KindEditMetadata, s.inChannel(), nostrtest.Tag("join_role", "guest"))
+			s.makeReader()
 		},
-		lacks: contribute | manageChannel | moderate,
+		lacks: writeChannel | contribute | manageChannel | moderate,
 	},
 	{
 		name:       "demoted to a guest of the community",
@@ -227,6 +232,12 @@ func (s *scene) deleteChannel() {
 // demote makes the person an ordinary member of the community.
 func (s *scene) demote() {
 	s.command(s.owner, nostr.KindRelayChangeRole, pTag(s.key("person")), nostrtest.Tag("role", "member"))
+}
+
+// makeReader makes the person a guest of the channel, and an ordinary member of the community.
+func (s *scene) makeReader() {
+	s.demote()
+	s.command(s.owner, nostr.KindPutUser, s.inChannel(), pTag(s.key("person")), nostrtest.Tag("role", "guest"))
 }
 
 // makeGuest makes the person a guest of the community.

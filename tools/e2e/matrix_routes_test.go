@@ -293,7 +293,7 @@ var adminRows = []row{
 		name: "revoke an invite", covers: []string{"DELETE /api/invites/{id}"}, needs: moderate,
 		prepare: func(h *holder) func() bool {
 			owner := h.targetOwner()
-			// This invite has the latest expiry, so it is listed first.
+			// The newest invite is listed first.
 			require.True(h, owner.can(http.MethodPost, "/api/invites", `{"ttl_secs":2592000}`), owner.lastResponse)
 			response, _ := owner.call(http.MethodGet, "/api/invites", "")
 			var list struct {
@@ -301,6 +301,15 @@ var adminRows = []row{
 			}
 			require.NoError(h, json.Unmarshal([]byte(response), &list))
 			return func() bool { return h.can(http.MethodDelete, "/api/invites/"+list.Invites[0].ID, "") }
+		},
+	},
+	{
+		name: "revoke an invite by its code", covers: []string{"POST /api/invites/revoke"}, needs: moderate,
+		prepare: func(h *holder) func() bool {
+			var invite api.NewInvite
+			response, _ := h.targetOwner().call(http.MethodPost, "/api/invites", `{}`)
+			require.NoError(h, json.Unmarshal([]byte(response), &invite))
+			return func() bool { return h.can(http.MethodPost, "/api/invites/revoke", `{"code":"`+invite.Code+`"}`) }
 		},
 	},
 	routeRow("GET /api/media/usage", "", "", moderate, ""),

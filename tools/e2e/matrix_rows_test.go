@@ -133,6 +133,10 @@ var socketReadRows = []row{
 		prepare: onSocket((*socket).readsPin),
 	},
 	{
+		name: "pin list of Buzz's apps", covers: []string{"REQ"}, needs: readData,
+		prepare: onSocket(func(s *socket) bool { return mentions(s.query(`{"kinds":[30623]}`), s.message.ID.String()) }),
+	},
+	{
 		name: "search", covers: []string{"REQ"}, needs: readData,
 		prepare: onSocket(func(s *socket) bool {
 			return mentions(s.query(`{"search":"`+sceneWord+`"}`), s.message.ID.String())
@@ -218,7 +222,7 @@ var socketWriteRows = []row{
 		prepare: onSocket(func(s *socket) bool { return s.publish(nostr.KindTyping, s.inChannel()) }),
 	},
 	{
-		name: "react", covers: []string{"EVENT"}, needs: writeData,
+		name: "react", covers: []string{"EVENT"}, needs: reactData,
 		prepare: onSocket(func(s *socket) bool {
 			return s.publish(nostr.KindReaction, s.inChannel(), eTag(s.message), nostrtest.Content(string(s.kind)))
 		}),
@@ -226,7 +230,7 @@ var socketWriteRows = []row{
 	{
 		// The relay accepts a reaction to a hidden event, as it does one to a missing event, but keeps it
 		// outside the channel.
-		name: "react without naming the channel", covers: []string{"EVENT"}, needs: writeData,
+		name: "react without naming the channel", covers: []string{"EVENT"}, needs: reactData,
 		prepare: onSocket(func(s *socket) bool {
 			content := rand.Text()
 			s.publish(nostr.KindReaction, eTag(s.message), nostrtest.Content(content))
@@ -266,6 +270,20 @@ var socketWriteRows = []row{
 				unchanged = append(unchanged, eTag(s.message))
 			}
 			return s.publish(nostr.KindUpdatePinList, unchanged...)
+		}),
+	},
+	{
+		name: "pin a message", covers: []string{"EVENT"}, needs: writeData | contribute,
+		prepare: onSocket(func(s *socket) bool {
+			return s.publish(nostr.KindPinMessage, s.inChannel(), eTag(s.message), nostrtest.Content(""),
+				nostrtest.Tag("client-id", rand.Text()))
+		}),
+	},
+	{
+		name: "unpin a message", covers: []string{"EVENT"}, needs: post | contribute,
+		prepare: onSocket(func(s *socket) bool {
+			return s.publish(nostr.KindUnpinMessage, s.inChannel(), eTag(s.reply), nostrtest.Content(""),
+				nostrtest.Tag("client-id", rand.Text()))
 		}),
 	},
 	{

@@ -39,9 +39,10 @@ const (
 	moderate
 	// subscribe is the right to have a push device or an email address, which agents lack.
 	subscribe
-	// The next four apply to the channel that now has the scene's ID. A guest of the channel can read
-	// and write, but cannot contribute by pushing, approving or adding members.
+	// The next five apply to the channel that now has the scene's ID. To contribute is to push, approve, pin
+	// or add members.
 	readChannel
+	reactInChannel
 	writeChannel
 	contribute
 	manageChannel
@@ -62,10 +63,11 @@ const (
 	operate
 
 	allRights     = own - 1
-	channelRights = readChannel | writeChannel | contribute | manageChannel
+	channelRights = readChannel | reactInChannel | writeChannel | contribute | manageChannel
 	// readData and writeData are the rights to read and to act on what the scene's channel contains.
 	readData  = readChannel | sameChannel
 	writeData = post | writeChannel | sameChannel
+	reactData = post | reactInChannel | sameChannel
 )
 
 // row is one way to read or act.

@@ -112,6 +112,8 @@ func triesCredentials(x *oldTheft) {
 	require.Len(x, invites.Invites, 1)
 	x.refused(x.request(http.MethodPut, "/api/delegations/invite/"+invites.Invites[0].ID, nil))
 	x.exempt(stepup.Revocation, x.request(http.MethodDelete, "/api/invites/"+invites.Invites[0].ID, nil))
+	link := createInvite(x.T, x.c.Gateway(0), x.host, x.key("owner"), `{}`)
+	x.exempt(stepup.Revocation, x.request(http.MethodPost, "/api/invites/revoke", api.InviteSelector{Code: link}))
 
 	x.command(x.owner, nostr.KindCreateInvite, x.inChannel(), nostrtest.Tag("code", "open sesame"))
 	codes, err := api.ListChannelInvites.Call(x.Context(), x.old, api.ChannelInviteQuery{Channel: sceneChannel})
@@ -230,6 +232,11 @@ func triesTrash(x *oldTheft) {
 
 func triesChannel(x *oldTheft) {
 	x.exempt(stepup.Pin, x.kind(nostr.KindUpdatePinList, x.inChannel()))
+	message := x.say()
+	for _, k := range []nostr.Kind{nostr.KindPinMessage, nostr.KindUnpinMessage} {
+		x.exempt(stepup.Pin, x.kind(k, x.inChannel(), eTag(message), nostrtest.Content("")))
+	}
+	x.refused(x.kind(nostr.KindEditMetadata, x.inChannel(), nostrtest.Tag("auto_join", "false")))
 	x.must(x.kind(nostr.KindEditMetadata, x.inChannel(), nostrtest.Tag("topic", "as any member")).send(x.old))
 	huddle := nostrtest.Content(`{"ephemeral_channel_id":"` + x.huddle.id + `"}`)
 	x.refused(x.kind(nostr.KindHuddleEnded, x.inChannel(), huddle))

@@ -66,9 +66,11 @@ var (
 
 	EventCreated = declare("event.created", Activity, content)
 	// Removing an event is a deletion of content, unless the event defines a workflow or a repository.
-	EventDeleted = declare("event.deleted", Activity, byCaller(journal.DeleteWorkflow, journal.DeleteRepository))
-	EventBanned  = declare("event.banned", Activity, byCaller(journal.DeleteWorkflow)) // also hides the event
-	EventAllowed = declare("event.allowed", Activity, byCaller(journal.DeleteWorkflow))
+	EventDeleted  = declare("event.deleted", Activity, byCaller(journal.DeleteWorkflow, journal.DeleteRepository))
+	EventBanned   = declare("event.banned", Activity, byCaller(journal.DeleteWorkflow)) // also hides the event
+	EventPinned   = declare("event.pinned", Activity, content)
+	EventUnpinned = declare("event.unpinned", Activity, content)
+	EventAllowed  = declare("event.allowed", Activity, byCaller(journal.DeleteWorkflow))
 
 	EventPinned   = declare("event.pinned", Activity, content)
 	EventUnpinned = declare("event.unpinned", Activity, content)

@@ -141,6 +141,7 @@ var channelFlags = []struct{ detail, value, scope string }{
 	{"restricted", "true", "restricted"},
 	{"closed", "true", "closed"},
 	{"archived", "true", "archived"},
+	{"join_role", "guest", "announcement"},
 }
 
 func channelUpdated(r record) (acts []journal.Act) {

@@ -36,8 +36,8 @@ const (
 	workflowRow = `SELECT FROM workflow.live_definitions d WHERE community_id = $1 AND id = a.target::uuid AND h = a.scope`
 	running     = workflowRow + ` AND enabled AND NOT suspended`
 	repository  = `SELECT FROM media.repositories WHERE community_id = $1 AND name = a.target AND orphaned_at IS NULL`
-	outranks    = ` AND array_position('{guest,member,admin,owner}'::text[], role::text)
-    > array_position('{guest,member,admin,owner}'::text[], a.value)`
+	outranks    = ` AND array_position('{guest,bot,member,admin,owner}'::text[], role::text)
+    > array_position('{guest,bot,member,admin,owner}'::text[], a.value)`
 )
 
 // The target of an act is a public key, unless its text or comment names another one.

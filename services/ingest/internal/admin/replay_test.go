@@ -38,7 +38,8 @@ const sqlAccess = `SELECT ARRAY(
     UNION ALL SELECT concat_ws(' ', 'agent', owner, pubkey) FROM ingest.revoked_agents
     UNION ALL SELECT concat_ws(' ', 'vanished', pubkey, until) FROM ingest.vanished
     UNION ALL SELECT concat_ws(' ', 'settings', access, token_days, key_export) FROM ingest.communities
-    UNION ALL SELECT concat_ws(' ', 'channel', h, visibility, restricted, closed, archived_at IS NULL, deleted_at IS NULL)
+    UNION ALL SELECT concat_ws(' ', 'channel', h, visibility, restricted, closed, announcement, archived_at IS NULL,
+        deleted_at IS NULL)
         FROM ingest.channels
     UNION ALL SELECT concat_ws(' ', 'link', handle) FROM ingest.group_channels
     UNION ALL SELECT concat_ws(' ', 'group', handle) FROM ingest.groups
@@ -150,12 +151,13 @@ func TestReplay_TakesAwayWhatTheOriginalActsDid(t *testing.T) {
 		return func(f replayScene) { f.must("owner", nostr.KindEditMetadata, hall, nostrtest.Tag(tag...)) }
 	}
 	for name, act := range map[string]func(replayScene){
-		"private channel":    edit("visibility", "private"),
-		"closed channel":     edit("closed"),
-		"restricted channel": edit("restricted"),
-		"archived channel":   edit("archived", "true"),
-		"deleted channel":    func(f replayScene) { f.must("owner", nostr.KindDeleteChannel, hall) },
-		"leaving":            func(f replayScene) { f.must("carol", nostr.KindLeaveRequest, hall) },
+		"private channel":      edit("visibility", "private"),
+		"closed channel":       edit("closed"),
+		"restricted channel":   edit("restricted"),
+		"announcement channel": edit("join_role", "guest"),
+		"archived channel":     edit("archived", "true"),
+		"deleted channel":      func(f replayScene) { f.must("owner", nostr.KindDeleteChannel, hall) },
+		"leaving":              func(f replayScene) { f.must("carol", nostr.KindLeaveRequest, hall) },
 		"role in a channel": func(f replayScene) {
 			f.must("owner", nostr.KindPutUser, hall, storetest.P("carol"), nostrtest.Tag("role", "member"))
 		},

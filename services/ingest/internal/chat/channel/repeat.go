@@ -29,6 +29,9 @@ func RepeatRestriction(ctx context.Context, tx *txn.Tx, h, flag string) error {
 		ch.Restricted = true
 	case "closed":
 		ch.Closed = true
+	case "announcement":
+		ch.Announcement = true
+		object = audit.Channel(h).With("join_role", string(RoleGuest))
 	case "archived":
 		ch.Archived = true
 	default:
@@ -53,9 +56,8 @@ func RepeatDeletion(ctx context.Context, tx *txn.Tx, h string) error {
 
 // RepeatDemotion gives a member of channel h a role, if that is lower.
 func RepeatDemotion(ctx context.Context, tx *txn.Tx, h string, key nostr.PubKey, role Role) error {
-	ranks := []Role{RoleGuest, RoleMember, RoleAdmin, RoleOwner}
 	ch, err := Load(ctx, tx, h, key)
-	if err != nil || !slices.Contains(ranks, role) || slices.Index(ranks, ch.TargetRole) <= slices.Index(ranks, role) {
+	if err != nil || role == "" || !slices.Contains(roleOrder, role) || !ch.TargetRole.outranks(role) {
 		return err
 	}
 	if err := Set(ctx, tx, ch, "restore", Member{Key: key, Role: role}); err != nil {
