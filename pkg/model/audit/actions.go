@@ -72,9 +72,6 @@ var (
 	EventUnpinned = declare("event.unpinned", Activity, content)
 	EventAllowed  = declare("event.allowed", Activity, byCaller(journal.DeleteWorkflow))
 
-	EventPinned   = declare("event.pinned", Activity, content)
-	EventUnpinned = declare("event.unpinned", Activity, content)
-
 	GroupCreated       = declare("group.created", Administration, grants)
 	GroupRenamed       = declare("group.renamed", Administration, reports)
 	GroupDeleted       = declare("group.deleted", Administration, records(journal.DeleteGroup))
