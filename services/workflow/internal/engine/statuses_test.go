@@ -86,6 +86,7 @@ func TestSecret_FailureNamesTheClassOfItsCause(t *testing.T) {
 		address, _ := f.receiver(respond)
 		r := f.finish(f.trigger(f.createWithSecret(address, address)))
 		require.Equal(t, "the request to the server failed: "+want, r.Failure.Message)
+		address, _ = f.receiver(respond) // a receiver takes one request
 		r = f.finish(f.trigger(f.create(onWebhook, "{id: a, action: call_webhook, url: '"+address+"'}")))
 		require.Equal(t, "the request to the server failed: "+want, r.Failure.Message, "without a secret")
 	}
