@@ -33,15 +33,23 @@ var cameraFormats = []marks{
 	{4: "G", 196: "G", 388: "G", 580: "G"},  // AVCHD
 }
 
+// drawingTypes are the image types that have no place for a position. Any other image type counts as a photo's, so
+// that one which Detect learns later is refused until it is listed.
+var drawingTypes = []string{
+	"image/svg+xml", "image/bmp", "image/x-icon", "image/x-icns", "image/vnd.dxf", "image/vnd.dwg", "image/vnd.djvu",
+	"image/x-xpixmap", "image/x-gimp-pat", "image/x-gimp-gbr", "image/x-portable-bitmap", "image/x-portable-graymap",
+	"image/x-portable-pixmap", "image/x-portable-arbitrarymap",
+}
+
 // headSize is the number of bytes by which a file of unknown type is judged.
 const headSize = 4 << 10
 
 // MayHavePosition reports whether a camera may have recorded its position in a file. mediaType must come from Detect.
 func MayHavePosition(file *io.SectionReader, mediaType string) bool {
-	switch mediaType {
-	case "image/svg+xml", "image/bmp", "image/x-icon":
+	switch {
+	case slices.Contains(drawingTypes, mediaType):
 		return false
-	case typeUnknown:
+	case mediaType == typeUnknown:
 		head, err := io.ReadAll(io.LimitReader(rewind(file), headSize))
 		return err != nil || bytes.Contains(head, []byte("Exif\x00\x00")) || // a photo whose first bytes are damaged
 			slices.ContainsFunc(cameraFormats, func(format marks) bool { return format.match(head) })

@@ -91,9 +91,13 @@ var boxTypes = []string{
 	"image/heic", "image/heic-sequence", "image/heif", "image/heif-sequence", "image/avif",
 }
 
+// matroskaTypes are the media types that use Matroska.
+var matroskaTypes = []string{"video/webm", "video/matroska"}
+
 // CanStrip reports whether Strip understands mediaType.
 func CanStrip(mediaType string) bool {
-	return parsers[mediaType] != nil || mediaType == typeTIFF || slices.Contains(boxTypes, mediaType)
+	return parsers[mediaType] != nil || mediaType == typeTIFF || slices.Contains(boxTypes, mediaType) ||
+		slices.Contains(matroskaTypes, mediaType)
 }
 
 // Strip returns only the parts of a file that are needed to display or play it, which include the
@@ -105,6 +109,8 @@ func Strip(file *io.SectionReader, mediaType string) (stripped io.Reader, err er
 		err = fmt.Errorf("the type %s is not supported", mediaType)
 	case mediaType == typeTIFF:
 		stripped, err = stripTIFF(file)
+	case slices.Contains(matroskaTypes, mediaType):
+		stripped, err = stripMatroska(file)
 	case parsers[mediaType] == nil:
 		stripped, err = stripBoxes(file)
 	default:
