@@ -89,6 +89,7 @@ logs_in "$(generated passwords postgres-password)"
 ! logs_in evaluation || fail "Postgres accepts the published password"
 [ -z "$(k get secret apiary-evaluation --ignore-not-found)" ] || fail "the published keys are still in the cluster"
 ! operator insecure-evaluation-only-key-operator doctor || fail "the published operator key works"
+client keygen --key "$work/stranger.key" >/dev/null
 { client ping --key "$work/stranger.key" 2>&1 || true; } | grep "not a relay member" || fail "a stranger is admitted"
 
 step "check that 0.10.0 refuses the migrated database"

@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/tools/internal/cli"
 	"github.com/apiary-relay/apiary/tools/internal/programs"
@@ -111,8 +112,11 @@ func (r *testCluster) process(name string, ok func(topology.ProcessState) bool) 
 
 // client prepares an "apiary client" command.
 func (r *testCluster) client(args ...string) *exec.Cmd {
-	args = slices.Concat([]string{"client"}, args,
-		[]string{"--relay", r.state().URL, "--key", filepath.Join(r.opts.data, "client.key")})
+	key := filepath.Join(r.opts.data, "client.key")
+	if _, err := os.Stat(key); err != nil {
+		require.NoError(r.t, os.WriteFile(key, []byte(nostrtest.Key("alice").Hex()), 0o600))
+	}
+	args = slices.Concat([]string{"client"}, args, []string{"--relay", r.state().URL, "--key", key})
 	return exec.CommandContext(r.t.Context(), filepath.Join(r.opts.bin, "apiary"), args...)
 }
 

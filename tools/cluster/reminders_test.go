@@ -3,8 +3,6 @@
 package main
 
 import (
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -24,8 +22,6 @@ import (
 func TestReminders_SurviveKilledIngest(t *testing.T) {
 	t.Parallel()
 	r := start(t)
-	key := []byte(nostrtest.Key("alice").Hex())
-	require.NoError(t, os.WriteFile(filepath.Join(r.opts.data, "client.key"), key, 0o600))
 	r.publish("first")
 	lines := r.listen()
 	next := func() string {

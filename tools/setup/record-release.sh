@@ -65,6 +65,9 @@ start_relay() {
 }
 
 add_people() {
+	for name in olga ann bob mal fay; do
+		! since 0.12.0 || as $name client keygen # earlier releases create a key on first use
+	done
 	apiary community member-add localhost "$(key olga)" --role owner
 	apiary community set localhost access=closed
 	for name in ann bob mal; do

@@ -143,6 +143,9 @@ func (r *resolver) recordFiles() {
 // readSecret refuses a byte order mark unless the secret is text. Keeping the mark would make the secret differ
 // from what its file shows, and removing it would change a secret that is in use.
 func readSecret(readRaw func(string) ([]byte, error), path string, isText bool) (string, error) {
+	if err := CheckSecretPath(path); err != nil {
+		return "", err
+	}
 	b, err := read(readRaw, path)
 	if !isText && charset.Mark(b) != "" {
 		return "", fmt.Errorf("%s starts with a byte order mark (BOM); save it as UTF-8 without one, "+

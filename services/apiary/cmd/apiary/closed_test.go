@@ -34,12 +34,14 @@ func (l localhost) run(args ...string) string {
 
 func (l localhost) joinAsOwner(code string) {
 	l.Helper()
+	l.run("client", "keygen", "--key", "owner.key")
 	l.run("client", "join", "http"+l.server.url[len("ws"):]+"/invite/"+code, "--key", "owner.key")
 	l.run("client", "channel", "create", "general", "--key", "owner.key", "--relay", l.server.url)
 }
 
 func (l localhost) requireClosed() {
 	l.Helper()
+	l.run("client", "keygen", "--key", "stranger.key")
 	_, stderr, _ := apiary(l.T, l.dir, "client", "publish", "hi", "--key", "stranger.key", "--relay", l.server.url)
 	require.Contains(l, stderr, "not a relay member")
 }
@@ -47,6 +49,7 @@ func (l localhost) requireClosed() {
 func TestServe_AdmitsOnlyTheLocalClientOnceTheOwnerLinkIsClaimed(t *testing.T) {
 	t.Parallel()
 	l := serveLocalhost(t, "--json", "--owner-link")
+	l.run("client", "keygen", "--key", "stranger.key")
 	l.run("client", "publish", "hi", "--key", "stranger.key", "--relay", l.server.url)
 	l.joinAsOwner(regexp.MustCompile(`"owner_invite":"([^"]+)"`).FindStringSubmatch(l.server.banner)[1])
 	l.requireClosed()

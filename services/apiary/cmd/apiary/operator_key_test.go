@@ -22,7 +22,7 @@ func TestServe_RemovesAReplacedOperatorKey(t *testing.T) {
 		require.Zero(t, code, stderr)
 		return stdout
 	}
-	keyOf := func(file string) string { return strings.Fields(run("client", "whoami", "--key", file))[0] }
+	keyOf := func(file string) string { return strings.Fields(run("client", "keygen", "--key", file))[0] }
 	members := func() string { return run("community", "members", "localhost", "--data", "data") }
 	restart := func(s *server, from, to string) *server {
 		require.NoError(t, s.cmd.Process.Signal(os.Interrupt)) // stop would object to the test database's warnings

@@ -366,8 +366,9 @@ func joinByPolicy(t *testing.T, dir, url string) {
 			append([]string{"client", "invite", "--uses", "1", "--for", "1h"}, where...)...)
 		require.Zero(t, code, stderr)
 		join := func(name string, flags ...string) (stdout, stderr string, code int) {
-			args := append([]string{"client", "join", strings.TrimSpace(invite), "--key", scheme + "-" + name + ".key"},
-				where...)
+			key := scheme + "-" + name + ".key"
+			apiary(t, dir, "client", "keygen", "--key", key)
+			args := append([]string{"client", "join", strings.TrimSpace(invite), "--key", key}, where...)
 			return apiary(t, dir, append(args, flags...)...)
 		}
 		_, stderr, code = join("bob")
@@ -405,7 +406,7 @@ func changeQuotas(t *testing.T, dir string) {
 // closeCommunity adds the default client key as a member, closes localhost and checks the effect.
 func closeCommunity(t *testing.T, dir, url string) {
 	t.Helper()
-	_, notes, _ := apiary(t, dir, "client", "query", "--relay", url, "--key", "other.key")
+	_, notes, _ := apiary(t, dir, "client", "keygen", "--key", "other.key")
 	require.Contains(t, notes, "generated key other.key")
 	member := publicKey(t, dir)
 	for _, args := range [][]string{

@@ -2,7 +2,9 @@ package command
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -20,13 +22,16 @@ import (
 
 // KeyFlag selects the signing key, or an API token.
 type KeyFlag struct {
-	Key string `help:"Secret key file. A new key is generated if the file does not exist, unless apiary login has saved a session beside it. Default: apiary/client.key in the user's configuration directory." placeholder:"FILE"`
+	Key string `help:"Secret key file, which client keygen creates, or the name given to apiary login. Default: apiary/client.key in the user's configuration directory, which is created on first use." placeholder:"FILE"`
 	// The field is not named Token, so that a command can have an argument of that name.
 	APIToken config.Secret `name:"token" help:"API token to use instead of the key or the saved session, unless the command must sign. Prefer the environment variable to the flag."`
 }
 
 // Path returns the name of the key file.
 func (f *KeyFlag) Path() (string, error) {
+	if err := config.CheckSecretPath(f.Key); err != nil {
+		return "", Usagef("--key: %v", err)
+	}
 	if f.Key != "" {
 		return f.Key, nil
 	}
@@ -37,15 +42,24 @@ func (f *KeyFlag) Path() (string, error) {
 	return filepath.Join(base, "apiary", "client.key"), nil
 }
 
-// Load reads the key file, creating it if necessary. It fails if there is an API token, because the user means to act
-// as the token's issuer.
-func (f *KeyFlag) Load(env Env) (*nostr.SecretKey, error) {
+// Load reads the key file. It creates only the default file, so that a mistyped name does not become a new identity.
+// It fails if there is an API token, because the user means to act as the token's issuer.
+func (f *KeyFlag) Load(env Env) (*nostr.SecretKey, error) { return f.load(env, f.Key == "") }
+
+// LoadOrCreate is like Load, and also creates a file that the user has named.
+func (f *KeyFlag) LoadOrCreate(env Env) (*nostr.SecretKey, error) { return f.load(env, true) }
+
+func (f *KeyFlag) load(env Env, create bool) (*nostr.SecretKey, error) {
 	if f.APIToken.IsSet() {
 		return nil, Usagef("this command needs a key, and cannot use an API token; unset APIARY_TOKEN")
 	}
 	path, err := f.Path()
 	if err != nil {
 		return nil, err
+	}
+	if _, err := os.Stat(path); !create && errors.Is(err, fs.ErrNotExist) {
+		return nil, Usagef("the key file %s does not exist; check its name, run apiary login, or create it with: "+
+			"apiary client keygen --key %[1]s", path)
 	}
 	key, created, err := LoadKey(path)
 	if err != nil {

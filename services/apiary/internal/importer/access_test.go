@@ -189,7 +189,10 @@ func testFilesEndAnonymousDownloads(t *testing.T, relay importertest.Relay) {
 func newSync(t *testing.T, relay importertest.Relay, host, url string) *Sync {
 	t.Helper()
 	cmd := new(Sync)
-	relay.Parse(t, cmd, host, url, "--direction", "push", "--key", filepath.Join(t.TempDir(), "key"))
+	key := filepath.Join(t.TempDir(), "key")
+	_, _, err := command.LoadKey(key)
+	require.NoError(t, err)
+	relay.Parse(t, cmd, host, url, "--direction", "push", "--key", key)
 	return cmd
 }
 

@@ -45,6 +45,7 @@ type Client struct {
 	Huddle  huddleCommands  `cmd:"" group:"Channels and conversations" help:"List, start and end huddles (voice rooms)."`
 
 	Whoami   whoamiCmd        `cmd:"" group:"Your account" help:"Print your public key, in hex and as npub."`
+	Keygen   keygenCmd        `cmd:"" group:"Your account" help:"Create the key file that --key names, unless it exists, and print its public key."`
 	Profile  profileCommands  `cmd:"" group:"Your account" help:"Read, search and edit user profiles."`
 	Status   statusCommands   `cmd:"" group:"Your account" help:"Read and set a status, such as \"On vacation\"."`
 	Presence presenceCommands `cmd:"" group:"Your account" help:"Read and set online status."`
@@ -79,17 +80,33 @@ type whoamiCmd struct {
 	command.ClientFlags `embed:""`
 }
 
-// Run prints the public key in hex and as npub (NIP-19).
 func (c *whoamiCmd) Run(_ context.Context, env command.Env) error {
 	cfg, err := c.Config(env)
 	if err != nil {
 		return err
 	}
-	npub, err := nip19.Ref{Type: nip19.PubKey, PubKey: cfg.PubKey()}.Encode()
+	return printPubKey(env, cfg.PubKey())
+}
+
+type keygenCmd struct {
+	command.KeyFlag `embed:""`
+}
+
+func (c *keygenCmd) Run(_ context.Context, env command.Env) error {
+	key, err := c.LoadOrCreate(env)
 	if err != nil {
 		return err
 	}
-	return env.Print(command.Fields{"pubkey": cfg.PubKey(), "npub": npub}, "%s\n%s", cfg.PubKey(), npub)
+	return printPubKey(env, key.PubKey())
+}
+
+// printPubKey prints a key in hex and as npub (NIP-19).
+func printPubKey(env command.Env, key nostr.PubKey) error {
+	npub, err := nip19.Ref{Type: nip19.PubKey, PubKey: key}.Encode()
+	if err != nil {
+		return err
+	}
+	return env.Print(command.Fields{"pubkey": key, "npub": npub}, "%s\n%s", key, npub)
 }
 
 // filterFlags select and format events. An event must satisfy every filter flag that is set.

@@ -54,7 +54,7 @@ func (c *identityCodeCmd) Run(_ context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	key, err := c.Load(env)
+	key, err := c.LoadOrCreate(env)
 	if err != nil {
 		return err
 	}
