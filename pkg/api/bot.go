@@ -22,7 +22,8 @@ var (
 	CreateBot = define[BotRequest, Bot](Route{
 		Pattern: "POST /api/bots", Service: Ingest, Caller: Moderator, MaxBody: 1 << 10,
 	})
-	// ListBots lists the community's bots by name. Only owners and admins get their tokens, and guests get no bots.
+	// ListBots lists the community's bots by name. Only owners and admins get their tokens and channels, and guests
+	// get no bots.
 	ListBots = define[Empty, BotList](Route{Pattern: "GET /api/bots", Service: Ingest, Caller: Member})
 	// DeleteBot deletes a bot's key and tokens, and removes it from its channels. Its messages stay. Its webhooks and
 	// workflows stop until they are moved to another bot.
@@ -83,12 +84,21 @@ const (
 	SlackUploadPath = "/slack/upload/"
 )
 
+// SlackFailureHeader has the name of the error in a refusal of Slack's Web API, whose status is 200.
+const SlackFailureHeader = "X-Slack-Failure"
+
+// SlackUnsupported explains the error unknown_method.
+const SlackUnsupported = "this method is not supported: a bot only sends, and has no events, Socket Mode, modals or " +
+	"buttons; to act on messages and commands, use a workflow or an agent"
+
 // Scopes of a bot's token. No other credential has them, and a bot's token has no others.
 const (
-	// ScopeBot is in every bot's token. It allows posting, attaching files, reacting and opening conversations, and
-	// changing what that token has posted.
+	// ScopeBot is in every bot's token. It allows posting, attaching files, reacting, pinning, setting a topic and
+	// opening conversations, and changing what that token has posted.
 	ScopeBot = "bot"
-	// ScopeChannelsWrite allows creating channels and adding people.
+	// ScopeChatWritePublic allows posting and reacting without being a member, in the open channels that allow it.
+	ScopeChatWritePublic = "chat:write.public"
+	// ScopeChannelsWrite allows creating channels, archiving those, and adding people.
 	ScopeChannelsWrite = "channels:write"
 	// ScopeUsersLookup allows finding a person by email address.
 	ScopeUsersLookup = "users:lookup"
@@ -109,7 +119,7 @@ func (g *Grant) IsBot() bool { return g != nil && slices.Contains(g.Scopes, Scop
 
 // BotRequest describes a bot to create.
 type BotRequest struct {
-	// Name is shown as the author of the bot's messages. No other bot may have it.
+	// Name is shown as the author of the bot's messages. No member or other bot may have it.
 	Name string `json:"name"`
 }
 
@@ -129,6 +139,16 @@ type Bot struct {
 	Name   string       `json:"name"`
 	// Tokens is sorted oldest first.
 	Tokens []BotToken `json:"tokens"`
+	// Channels holds the bot's channels that the caller can see, by name, and HiddenChannels counts the others.
+	// Neither has conversations.
+	Channels       []BotChannel `json:"channels,omitempty"`
+	HiddenChannels int          `json:"hidden_channels,omitzero"`
+}
+
+// BotChannel is a channel that a bot is in.
+type BotChannel struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
 }
 
 // BotList lists bots.
@@ -146,7 +166,7 @@ type BotTokenRequest struct {
 	BotRef
 	// Name describes the token's purpose. It need not be unique.
 	Name string `json:"name"`
-	// Scopes can have channels:write and users:lookup. The token always gets the scope bot.
+	// Scopes can have chat:write.public, channels:write and users:lookup. The token always gets the scope bot.
 	Scopes []string `json:"scopes,omitempty"`
 	// TTLSeconds is the token's lifetime. Without it, the token does not expire.
 	TTLSeconds int64 `json:"ttl_secs,omitempty"`
@@ -155,9 +175,9 @@ type BotTokenRequest struct {
 // Validate returns an error that describes the first invalid field.
 func (r *BotTokenRequest) Validate() error {
 	for _, scope := range r.Scopes {
-		if scope != ScopeBot && scope != ScopeChannelsWrite && scope != ScopeUsersLookup {
-			return fmt.Errorf("a bot's token cannot have the scope %q; use %s or %s",
-				scope, ScopeChannelsWrite, ScopeUsersLookup)
+		if !slices.Contains([]string{ScopeBot, ScopeChatWritePublic, ScopeChannelsWrite, ScopeUsersLookup}, scope) {
+			return fmt.Errorf("a bot's token cannot have the scope %q; use %s, %s or %s",
+				scope, ScopeChatWritePublic, ScopeChannelsWrite, ScopeUsersLookup)
 		}
 	}
 	if r.TTLSeconds < 0 || r.TTLSeconds > int64(maxBotTokenTTL/time.Second) {
@@ -184,6 +204,10 @@ type BotToken struct {
 	ExpiresAt int64 `json:"expires_at,omitempty"`
 	// LastUsedAt is accurate to a minute. It is absent if the token was never used.
 	LastUsedAt int64 `json:"last_used_at,omitempty"`
+	// LastProblem says why the latest request that failed was refused, or what its message lost. It has no name or
+	// text of a private channel. A later success does not clear it.
+	LastProblem   string `json:"last_problem,omitempty"`
+	LastProblemAt int64  `json:"last_problem_at,omitzero"`
 }
 
 // BotTokenRef selects a bot's token.

@@ -22,7 +22,7 @@ var (
 	CreateGroup = define[GroupRequest, GroupDetails](Route{
 		Pattern: "POST /api/groups", Service: Ingest, Caller: Moderator, MaxBody: 4 << 10,
 	})
-	// UpdateGroup renames a group or changes up to 100 of its members.
+	// UpdateGroup renames a group, sets its Slack ID or changes up to 100 of its members.
 	UpdateGroup = define[GroupUpdate, Empty](Route{
 		Pattern: "POST /api/groups/{handle}", Service: Ingest, Caller: Moderator, MaxBody: 16 << 10,
 	})
@@ -88,7 +88,10 @@ const (
 	MaxGroupMentions = 10
 )
 
-var handlePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
+var (
+	handlePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
+	slackGroupID  = regexp.MustCompile(`^(?:S[A-Z0-9]{1,31})?$`)
+)
 
 // ValidHandle reports whether text can identify a group. "channel", "here" and "everyone" cannot,
 // because readers take them to mean all members.
@@ -130,6 +133,8 @@ type Group struct {
 	Source GroupSource `json:"source"`
 	// Claim is the provider's name for a group whose source is Claim.
 	Claim string `json:"claim,omitempty"`
+	// SlackID is the ID by which Slack's messages mention the group, if it has one. Guests do not get it.
+	SlackID string `json:"slack_id,omitempty"`
 	// MemberCount is 0 for guests.
 	MemberCount int `json:"member_count"`
 	// Joined reports whether the caller is a member.
@@ -213,12 +218,17 @@ type GroupUpdate struct {
 	Name   string         `json:"name,omitempty"`
 	Add    []nostr.PubKey `json:"add,omitempty"`
 	Remove []nostr.PubKey `json:"remove,omitempty"`
+	// SlackID makes <!subteam^ID> mention the group. An empty string removes the ID.
+	SlackID *string `json:"slack_id,omitzero"`
 }
 
 // Validate returns an error that describes the first invalid field.
 func (u *GroupUpdate) Validate() error {
 	if len(u.Add)+len(u.Remove) > MaxGroupChanges {
 		return errcode.TooManyItems.Errorf("too many keys in one request (maximum %d)", MaxGroupChanges)
+	}
+	if u.SlackID != nil && !slackGroupID.MatchString(*u.SlackID) {
+		return errors.New("a group's Slack ID is an S and up to 31 capital letters and digits, such as S0614TZR7")
 	}
 	return checkText("name", u.Name)
 }

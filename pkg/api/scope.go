@@ -47,13 +47,14 @@ var allowances = map[string]allowance{
 	ScopeBot: {
 		writes: []nostr.Kind{
 			nostr.KindChat, nostr.KindForumPost, nostr.KindForumComment, nostr.KindReaction, nostr.KindMessageEdit,
-			nostr.KindDeletion, nostr.KindOpenConversation,
+			nostr.KindDeletion, nostr.KindOpenConversation, nostr.KindEditMetadata, nostr.KindPinMessage,
+			nostr.KindUnpinMessage,
 		},
-		tags: []string{"h", "e", "p", "k", "imeta", "nonce", "broadcast", "request", GroupTag, "mention"},
+		tags: []string{"h", "e", "p", "k", "imeta", "nonce", "broadcast", "request", GroupTag, "mention", "topic"},
 	},
 	ScopeChannelsWrite: {
 		writes: []nostr.Kind{nostr.KindCreateChannel, nostr.KindPutUser},
-		tags:   []string{"name", "about", "private", "visibility", "unique_name"},
+		tags:   []string{"name", "about", "private", "visibility", "unique_name", "archived"},
 	},
 	ScopeReposRead: {reads: []nostr.Kind{
 		nostr.KindGitRepository, nostr.KindGitState, nostr.KindGitPatch, nostr.KindGitPullRequest,

@@ -39,6 +39,12 @@ var (
 		Pattern: "POST /webhooks/{id}/{secret}", Service: Workflow, Caller: SecretHolder, Produces: "text/plain",
 		Consumes: "application/json", AcceptsIdempotencyKey: true,
 	})
+	// PostMattermostWebhook posts a message whose text is Markdown, as for Mattermost. Its senders add /hooks/ and
+	// the secret to a base URL.
+	PostMattermostWebhook = defineRaw[Stream, Stream](Route{
+		Pattern: "POST /webhooks/{id}/hooks/{secret}", Service: Workflow, Caller: SecretHolder, Produces: "text/plain",
+		Consumes: "application/json", AcceptsIdempotencyKey: true,
+	})
 )
 
 // MaxWebhookNameLength is the maximum length of a webhook's name, in characters.
@@ -64,7 +70,7 @@ type Webhook struct {
 	IssuedBy nostr.PubKey `json:"issued_by,omitzero"`
 	// LastPostedAt is 0 if the webhook has never posted.
 	LastPostedAt int64 `json:"last_posted_at"`
-	// LastProblem says why the latest request that failed was refused, or notified fewer people than it named. A
+	// LastProblem says why the latest request that failed was refused, or what its message lost. A
 	// later success does not clear it.
 	LastProblem string `json:"last_problem,omitempty"`
 	// LastProblemAt is 0 if there has been no problem.

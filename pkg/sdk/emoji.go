@@ -22,13 +22,14 @@ import (
 const (
 	// emojiSet is the d tag of the set that each user adds to the community's custom emoji.
 	emojiSet = "buzz:custom-emoji"
-	// maxEmojiSets is the number of sets that count, as in Buzz's apps.
-	maxEmojiSets = 500
 	// maxEmojiTags is the number of different custom emoji in one message.
 	maxEmojiTags = 50
 	// maxEmojiBytes is the size of the largest image that the web app shows.
 	maxEmojiBytes = 256 << 10
 )
+
+// MaxEmojiSets is the number of sets that count, as in Buzz's apps.
+const MaxEmojiSets = 500
 
 // standardEmoji contains a comment line, and then the names that the web app completes.
 //
@@ -76,7 +77,7 @@ func nameOfEmoji(tag nostr.Tag) string { return strings.ToLower(strings.Trim(tag
 
 // parseEmoji takes only the file's name from the URL. Another host could track the users who see
 // the emoji.
-func (c *Client) parseEmoji(author nostr.PubKey, tag nostr.Tag) (_ Emoji, ok bool) {
+func parseEmoji(base string, author nostr.PubKey, tag nostr.Tag) (_ Emoji, ok bool) {
 	if len(tag) < 3 || CheckEmojiName(nameOfEmoji(tag)) != nil {
 		return Emoji{}, false
 	}
@@ -84,7 +85,6 @@ func (c *Client) parseEmoji(author nostr.PubKey, tag nostr.Tag) (_ Emoji, ok boo
 	if _, _, err := blossom.ParseName(file); err != nil {
 		return Emoji{}, false
 	}
-	base := c.cfg.URL
 	if rest, isSocket := strings.CutPrefix(base, "ws"); isSocket {
 		base = "http" + rest
 	}
@@ -96,18 +96,26 @@ func (c *Client) parseEmoji(author nostr.PubKey, tag nostr.Tag) (_ Emoji, ok boo
 // recently changed sets (kind 30030). If several sets have a name, the most recent one wins.
 func (c *Client) CustomEmoji(ctx context.Context) ([]Emoji, error) {
 	filter := Tagged('d', []string{emojiSet}, nostr.KindEmojiSet)
-	filter.Limit = new(maxEmojiSets)
-	sets, err := c.Query(ctx, filter)
-	var all []Emoji
+	filter.Limit = new(MaxEmojiSets)
+	found, err := c.Query(ctx, filter)
+	var sets []*nostr.Event
+	for _, set := range found {
+		sets = append(sets, set.Event)
+	}
+	return EmojiIn(sets, c.cfg.URL), err
+}
+
+// EmojiIn returns the custom emoji of the relay at base, sorted by name. sets are events of kind 30030, newest first.
+func EmojiIn(sets []*nostr.Event, base string) (all []Emoji) {
 	for _, set := range sets {
 		for tag := range set.Tags.All("emoji") {
-			if emoji, ok := c.parseEmoji(set.PubKey, tag); ok {
+			if emoji, ok := parseEmoji(base, set.PubKey, tag); ok && set.DTag() == emojiSet {
 				all = append(all, emoji)
 			}
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Emoji) int { return cmp.Compare(a.Name, b.Name) })
-	return slices.CompactFunc(all, func(a, b Emoji) bool { return a.Name == b.Name }), err
+	return slices.CompactFunc(all, func(a, b Emoji) bool { return a.Name == b.Name })
 }
 
 // emojiCodes returns the parts of text that can name an emoji, such as ":404:".
@@ -118,11 +126,16 @@ func emojiCodes(text string) []string {
 // TagEmoji adds a tag to an unsigned event for each custom emoji in its content, so that readers see the
 // image. It does nothing if the Client's credential may not read the emoji.
 func (c *Client) TagEmoji(ctx context.Context, event *nostr.Event) error {
+	return TagEmojiFrom(event, func() ([]Emoji, error) { return c.CustomEmoji(ctx) })
+}
+
+// TagEmojiFrom is like [Client.TagEmoji]. It calls list only if the content can have a custom emoji.
+func TagEmojiFrom(event *nostr.Event, list func() ([]Emoji, error)) error {
 	codes := emojiCodes(event.Content)
 	if len(codes) == 0 {
 		return nil
 	}
-	all, err := c.CustomEmoji(ctx)
+	all, err := list()
 	if err != nil && !errors.Is(err, ErrDenied) {
 		return fmt.Errorf("read custom emoji: %w", err)
 	}

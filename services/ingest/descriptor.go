@@ -44,6 +44,7 @@ func Describe(cfg *Config) boot.Descriptor {
 				ingestv1.IdentityService_ClaimByEmail_FullMethodName,
 				ingestv1.RelayService_PublishAsRelay_FullMethodName,
 				ingestv1.RelayService_ResolveMentions_FullMethodName,
+				ingestv1.RelayService_TranslateSlackIDs_FullMethodName,
 			},
 			"media": {
 				ingestv1.AgentService_Attest_FullMethodName,

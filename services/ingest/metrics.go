@@ -229,9 +229,9 @@ func (x *metrics) consumers() (list []*statusv1.Consumer) {
 	return list
 }
 
-func (x *metrics) recordVerdict(ctx context.Context, class int, v policy.Verdict, took time.Duration) {
+func (x *metrics) recordVerdict(ctx context.Context, ve *policy.ValidatedEvent, v policy.Verdict, took time.Duration) {
 	if reason := int(v.Reason); reason >= 0 && reason < len(x.verdicts) {
-		x.events.Add(ctx, 1, x.verdicts[reason][class])
+		x.events.Add(ctx, 1, x.verdicts[reason][classOf(ve)])
 	}
 	x.submit.Record(ctx, took.Seconds())
 }

@@ -17,7 +17,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
+	"github.com/apiary-relay/apiary/pkg/text/mrkdwn"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/bots"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
@@ -90,6 +92,7 @@ func (r *relayServer) PublishAsRelay(
 	if req.GetCommunity() <= 0 || len(req.GetDrafts()) > maxRelayDrafts {
 		return nil, fault.New(fault.Invalid, fmt.Sprintf("need a community and at most %d drafts", maxRelayDrafts))
 	}
+	start := time.Now()
 	var items []*relayItem
 	for _, draft := range req.GetDrafts() {
 		it := &relayItem{verdict: make(chan policy.Verdict, 1)}
@@ -108,6 +111,7 @@ func (r *relayServer) PublishAsRelay(
 	for _, it := range items {
 		select {
 		case v := <-it.verdict:
+			r.service.metrics.recordVerdict(ctx, it.event, v, time.Since(start))
 			resp.Results = append(resp.Results, &ingestv1.RelayResult{Id: it.id, Reason: v.Reason, Message: v.Message})
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
@@ -126,16 +130,39 @@ func (r *relayServer) ResolveMentions(
 	resp := &ingestv1.ResolveMentionsResponse{}
 	var tags nostr.Tags
 	err := r.service.store.Precheck(ctx, tenant.ID(req.GetCommunity()), nostr.PubKey{}, func(db txn.Reader) (err error) {
-		tags, resp.Missed, err = names.Resolve(ctx, db, req.GetChannel(), nostr.PubKey(req.GetOnBehalfOf()), req.GetText())
-		if err == nil && req.GetSkipAgents() {
-			tags, err = names.WithoutAgents(ctx, db, tags)
+		author := nostr.PubKey(req.GetOnBehalfOf())
+		tags, resp.Missed, err = names.Resolve(ctx, db, req.GetChannel(), author, req.GetText())
+		if err != nil || !req.GetSkipAgents() {
+			return err
 		}
+		if tags, err = names.WithoutAgents(ctx, db, tags); err != nil {
+			return err
+		}
+		reach, err := names.CheckReach(ctx, db, req.GetChannel(), author, req.GetText())
+		resp.Problem = reach.Problem
+		resp.Notifies = reach.Notifies
 		return err
 	})
 	for _, tag := range tags {
 		resp.Tags = append(resp.Tags, &ingestv1.OverlayTag{Values: tag})
 	}
 	return resp, txn.RPCError(err, "resolve mentions")
+}
+
+// TranslateSlackIDs implements ingestv1.RelayServiceServer.
+func (r *relayServer) TranslateSlackIDs(
+	ctx context.Context, req *ingestv1.TranslateSlackIDsRequest,
+) (*ingestv1.TranslateSlackIDsResponse, error) {
+	if len(req.GetOnBehalfOf()) != len(nostr.PubKey{}) || len(req.GetIds()) > mrkdwn.MaxIDs {
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("need the key of a user and at most %d IDs", mrkdwn.MaxIDs))
+	}
+	resp := &ingestv1.TranslateSlackIDsResponse{}
+	author := nostr.PubKey(req.GetOnBehalfOf())
+	err := r.service.store.Precheck(ctx, tenant.ID(req.GetCommunity()), author, func(db txn.Reader) (err error) {
+		resp.Known, err = bots.TranslateSlackIDs(ctx, db, req.GetIds())
+		return err
+	})
+	return resp, txn.RPCError(err, "translate Slack's IDs")
 }
 
 // PublishRepositoryState implements ingestv1.RelayServiceServer.

@@ -67,7 +67,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.credentials = &credential.Server{DB: s.store, Now: s.now, Kept: s.metrics.kept}
 	s.oauth = &oauth.Server{DB: s.store, Credentials: s.credentials}
 	s.signer = &signer.Signer{
-		DB: s.store, Now: s.now, MaxBytes: s.maxEventBytes, Submit: s.submit,
+		DB: s.store, Now: s.now, MaxBytes: s.maxEventBytes, Submit: s.submit, Observe: s.metrics.recordVerdict,
 		Limits: policy.Limits{Content: s.cfg.MaxContentSize, Skew: s.cfg.MaxClockSkew, Commands: commands},
 	}
 	s.agents = agents.New(agents.Config{

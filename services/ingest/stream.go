@@ -288,7 +288,7 @@ func (s *submission) Complete(v policy.Verdict) {
 		st.svc.inFlight.Release(s.size)
 		st.svc.backlog.Add(-1)
 	}
-	st.svc.metrics.recordVerdict(st.ctx, classOf(s.job.ValidatedEvent), v, time.Since(s.received))
+	st.svc.metrics.recordVerdict(st.ctx, s.job.ValidatedEvent, v, time.Since(s.received))
 	s.endSpan(v)
 	verdict := &ingestv1.Verdict{
 		Ref: s.ref, Reason: v.Reason, Message: v.Message, Code: string(v.Code), RetryAfterNanos: int64(v.RetryAfter),

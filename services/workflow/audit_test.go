@@ -99,6 +99,7 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 	// These need ingest. The end-to-end tests check their records.
 	covered["POST /webhooks/{id}"] = true
 	covered["POST /webhooks/{id}/{secret}"] = true
+	covered["POST /webhooks/{id}/hooks/{secret}"] = true
 	// A user's own notification state is private, as their read positions are.
 	for _, pattern := range []string{
 		"POST /api/notifications/preferences", "POST /api/notifications/devices", "DELETE /api/notifications/devices/{id}",

@@ -34,8 +34,9 @@ var webhookRows = []row{
 		},
 	},
 	{
-		name: "post through an own webhook", covers: []string{"POST /webhooks/{id}", "POST /webhooks/{id}/{secret}"},
-		needs: post | manageChannel | ownWorkflows,
+		name:   "post through an own webhook",
+		covers: []string{"POST /webhooks/{id}", "POST /webhooks/{id}/{secret}", "POST /webhooks/{id}/hooks/{secret}"},
+		needs:  post | manageChannel | ownWorkflows,
 		prepare: func(h *holder) func() bool {
 			created := h.createWebhook()
 			path := "/webhooks/" + created.ID.String()
@@ -44,7 +45,9 @@ var webhookRows = []row{
 				sender := h.newHolder(person, h.target, client.Config{})
 				_, inHeader := sender.send(http.MethodPost, path, bearer, `{"text":"a"}`)
 				_, inPath := sender.send(http.MethodPost, path+"/"+created.Secret, http.Header{}, `{"text":"b"}`)
+				_, asMattermost := sender.send(http.MethodPost, path+"/hooks/"+created.Secret, http.Header{}, `{"text":"c"}`)
 				require.Equal(h, inHeader, inPath, h.lastResponse)
+				require.Equal(h, inHeader, asMattermost, h.lastResponse)
 				return inPath
 			}
 		},

@@ -35,6 +35,7 @@ var needsNoRole = map[string][]string{
 		"POST /api/session", "POST /api/sign-in/start", "POST /api/sign-in/finish", "POST /api/sign-in/logout",
 		"POST /oauth/register", "POST /oauth/revoke", "POST /oauth/device", "POST /oauth/token", "POST /hooks/{id}",
 		"POST /webhooks/{id}", "POST /webhooks/{id}/{secret}", "POST /unsubscribe/{token}", "POST /mcp", "62",
+		"POST /webhooks/{id}/hooks/{secret}",
 		"POST /slack/api/{method}", "POST /slack/upload/{secret}",
 	},
 	"every member may do it": {

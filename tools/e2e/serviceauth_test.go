@@ -32,6 +32,7 @@ func wantCallers(method string) []string {
 		{"ingest.v1.IdentityService/ClaimByEmail", "workflow"},
 		{"ingest.v1.RelayService/PublishAsRelay", "workflow"},
 		{"ingest.v1.RelayService/ResolveMentions", "workflow"},
+		{"ingest.v1.RelayService/TranslateSlackIDs", "workflow"},
 		{"ingest.v1.RelayService/PublishRepositoryState", "media"},
 		{"search.v1.LogService/", "fanout"},
 		{"search.v1.SearchService/CheckAccess", "gateway fanout audit"},

@@ -23,6 +23,7 @@ var notAttacks = map[string][]string{
 		"POST /api/invites/claim", "PUT /upload", "PUT /media", "PUT /media/upload", "PUT /mirror", "PUT /report",
 		"DELETE /api/media/blocked/{blob}", "POST /api/messages", "POST /api/repositories/{owner}/{repo}/merge",
 		"POST /api/webhooks", "POST /webhooks/{id}", "POST /webhooks/{id}/{secret}", "POST /hooks/{id}",
+		"POST /webhooks/{id}/hooks/{secret}",
 		"POST /api/repositories/{owner}/{repo}/recover", "POST /api/deleted-repositories/{repo}/restore",
 	},
 	"it stores nothing": {

@@ -19,10 +19,15 @@ groups:
         expr: 0.999 * group by (relay) (up{relay!=""})
       - record: apiary:slo_requests:rate5m
         labels: {slo: write-availability}
-        expr: sum by (relay) (rate(apiary_gateway_event_results_total{relay!=""}[5m]))
+        expr: |-
+          sum by (relay) (
+            rate(apiary_gateway_event_results_total{relay!=""}[5m]) or rate(apiary_workflow_writes_total{relay!=""}[5m]))
       - record: apiary:slo_successes:rate5m
         labels: {slo: write-availability}
-        expr: sum by (relay) (rate(apiary_gateway_event_results_total{relay!="", reason!~"overloaded|timeout|internal"}[5m]))
+        expr: |-
+          sum by (relay) (
+            rate(apiary_gateway_event_results_total{relay!="", reason!~"overloaded|timeout|internal"}[5m])
+            or rate(apiary_workflow_writes_total{relay!="", reason="accepted"}[5m]))
 
       - record: apiary:slo_objective:ratio
         labels: {slo: write-latency}
@@ -144,6 +149,18 @@ groups:
         annotations:
           summary: "Clients cannot reach {{ $labels.instance }}."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryunreachable
+      # These messages page people, and are too few to show in an SLO. Their senders may not retry.
+      - alert: ApiaryAutomationsFailing
+        expr: |-
+          sum by (relay) (increase(
+            apiary_gateway_event_results_total{relay!="", source=~"api|slack|webhook", reason=~"overloaded|timeout|internal"}[5m]))
+          > clamp_min(0.05 * sum by (relay) (increase(
+            apiary_gateway_event_results_total{relay!="", source=~"api|slack|webhook"}[5m])), 3)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Messages from bots, webhooks and scripts are failing."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryautomationsfailing
       - alert: ApiaryReplicaRestarting
         expr: max by (relay, job) (changes(process_start_time_seconds{relay!=""}[30m])) > 2
         labels: {severity: warning}

@@ -11,6 +11,32 @@ tests:
       - expr: &firing count by (alertname, slo, job, consumer) (ALERTS{alertstate="firing"})
         eval_time: 63m
         exp_samples: []
+  - name: ten failures of bots and webhooks on a busy relay, after one failure and many refusals
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="gateway"}', values: 1x60}
+      - {series: 'apiary_gateway_event_results_total{relay="r", source="client", reason="accepted"}', values: 0+6000x60}
+      - {series: 'apiary_gateway_event_results_total{relay="r", source="slack", reason="invalid"}', values: 0+5x60}
+      - {series: 'apiary_gateway_event_results_total{relay="r", source="slack", reason="timeout"}', values: 0x9 1x19 6x30}
+      - {series: 'apiary_gateway_event_results_total{relay="r", source="webhook", reason="timeout"}', values: 0x29 5x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 13m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 33m
+        exp_samples:
+          - {labels: '{alertname="ApiaryAutomationsFailing"}', value: 1}
+  - name: workflows that cannot publish
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="gateway"}', values: 1x60}
+      - {series: 'apiary_workflow_writes_total{relay="r", reason="timeout"}', values: 0+10x60}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="ApiaryErrorBudgetFastBurn", slo="write-availability"}', value: 1}
   - name: rejections that clients cause
     interval: 1m
     input_series:

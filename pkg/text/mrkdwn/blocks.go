@@ -28,13 +28,26 @@ var contentFields = []string{
 }
 
 func (p *parser) blocks(list []jsonvalue.Value) tree {
-	objects := slices.DeleteFunc(list, func(v jsonvalue.Value) bool { return !v.IsObject() })
-	return slices.Concat(each(objects, p.block)...)
+	return slices.Concat(each(list, func(b jsonvalue.Value) (shown tree) {
+		if b.IsObject() {
+			shown = p.block(b)
+		}
+		if len(shown) == 0 && !p.result.Cut {
+			p.result.Dropped = true
+		}
+		return shown
+	})...)
 }
 
 // block parses a Block Kit block, element or text object, or a list of them.
 func (p *parser) block(b jsonvalue.Value) tree {
-	if p.depth == maxDepth {
+	p.parsed++
+	switch {
+	case p.parsed > maxBlocks:
+		p.result.Cut = true
+		return nil
+	case p.depth == maxDepth:
+		p.result.Dropped = true
 		return nil
 	}
 	p.depth++
@@ -72,7 +85,9 @@ func (p *parser) block(b jsonvalue.Value) tree {
 		return append(styled(markdown.Strong, p.label(b.Get("title"))), p.chart(b.Get("chart")))
 	case "image":
 		label := join(": ", p.label(b.Get("title")), p.label(b.Get("alt_text")))
-		return linked(label, cmp.Or(b.Text("image_url"), b.Text("slack_file.url")))
+		url := cmp.Or(b.Text("image_url"), b.Text("slack_file.url"), p.translate(b.Text("slack_file.id")))
+		p.result.Dropped = p.result.Dropped || url == ""
+		return linked(label, url)
 	case "video":
 		title := linked(p.label(b.Get("title")), cmp.Or(b.Text("title_url"), b.Text("video_url")))
 		source := join(dot, p.label(b.Get("provider_name")), p.label(b.Get("author_name")))

@@ -7,6 +7,7 @@
 package mrkdwn
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/text/jsonvalue"
@@ -16,6 +17,15 @@ import (
 // maxSourceBytes limits the text of one message that is converted, and so the size of its tree. Slack
 // allows 40,000 characters.
 const maxSourceBytes = 256 << 10
+
+// maxBlocks limits the blocks, elements and table cells of one message. Slack allows 50 blocks and 2,000 cells.
+const maxBlocks = 10_000
+
+// MaxIDs is the maximum length of Result.IDs.
+const MaxIDs = 100
+
+// maxIDBytes is the length of the longest ID that is recorded.
+const maxIDBytes = 64
 
 // Converter converts messages. The zero value writes each mention as @ and its label, or else its ID.
 // Text beyond 256 KiB is cut off.
@@ -27,7 +37,32 @@ type Converter struct {
 	// a user whose ID is a public key becomes a link to that profile (NIP-27), and a group whose ID is a handle
 	// becomes that handle. A space separates a mention from an adjacent word or mention.
 	Notifies bool
+	// Markdown reads text as Mattermost does: as Markdown, in which Slack's links, mentions and emoji also work.
+	Markdown bool
+	// Known translates the IDs in Result.IDs: a user's to a public key, a group's to a handle, a channel's to a
+	// name, and a file's to a URL.
+	Known map[string]string
 }
+
+// Result is a converted message.
+type Result struct {
+	// Body and Attachments are Markdown. Body comes from the text or the blocks.
+	Body, Attachments string
+	// IDs lists the first MaxIDs users, groups, channels and files that the message refers to. A caller that can
+	// translate some of them converts the message again, with Converter.Known.
+	IDs []string
+	// Cut is set if the message was too long, and Dropped if one of its blocks or images is not shown.
+	Cut, Dropped bool
+}
+
+// What to tell a sender about Result.Cut and Result.Dropped.
+const (
+	ProblemCut     = "the text was too long, and its end was cut off"
+	ProblemDropped = "a block or an image was dropped, because it is not supported or its file is unknown"
+)
+
+// Text returns the whole message.
+func (r Result) Text() string { return markdown.Join("\n\n", r.Body, r.Attachments) }
 
 // PlainText converts mrkdwn for a place that shows no Markdown, such as a channel's topic. A link's
 // address follows its label.
@@ -43,8 +78,11 @@ func (c Converter) PlainText(text string) string {
 	return strings.TrimSpace(out.String())
 }
 
-// Message converts a message's text, blocks and attachments.
-func (c Converter) Message(m jsonvalue.Value) string {
+// Message returns the text of Convert's result.
+func (c Converter) Message(m jsonvalue.Value) string { return c.Convert(m).Text() }
+
+// Convert converts a message's text, blocks and attachments.
+func (c Converter) Convert(m jsonvalue.Value) Result {
 	p := &parser{Converter: c, room: maxSourceBytes, labels: labelsIn(m.Text("text"))}
 	body := p.blocks(m.List("blocks"))
 	switch {
@@ -59,10 +97,9 @@ func (c Converter) Message(m jsonvalue.Value) string {
 	if m.Text("subtype") == "me_message" {
 		body = styled(markdown.Emphasis, body)
 	}
-	for _, a := range m.List("attachments") {
-		body = append(body, p.attachment(a)...)
-	}
-	return markdown.Render(body...)
+	p.result.Body = markdown.Render(body...)
+	p.result.Attachments = markdown.Render(slices.Concat(each(m.List("attachments"), p.attachment)...)...)
+	return p.result
 }
 
 // tree is a part of a message. It is nil if there is nothing to show.
@@ -80,11 +117,25 @@ type parser struct {
 	room int
 	// depth is the number of blocks that enclose the current block.
 	depth int
+	// parsed is the number of blocks so far.
+	parsed int
+	result Result
+}
+
+// translate records an ID, and returns what it stands for, or "".
+func (p *parser) translate(id string) string {
+	if id != "" && len(id) <= maxIDBytes && len(p.result.IDs) < MaxIDs && !slices.Contains(p.result.IDs, id) {
+		p.result.IDs = append(p.result.IDs, id)
+	}
+	return p.Known[id]
 }
 
 // take returns as much of text as there is room for.
 func (p *parser) take(text string) string {
 	const minRoom = len("…")
+	if text != "" && (p.room < minRoom || p.room < len(text)) {
+		p.result.Cut = true
+	}
 	if p.room < minRoom {
 		return ""
 	}

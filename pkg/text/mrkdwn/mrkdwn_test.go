@@ -45,6 +45,59 @@ func checkJSON(t *testing.T, template string, cases map[string]string) {
 
 var inSection = richMessage(`{"type":"rich_text_section","elements":[$]}`)
 
+func TestMessage_ToleratesSpacesAroundTheBarOfALink(t *testing.T) {
+	checkTexts(t, map[string]string{
+		"<https://a.test/x.log | pod.log>": "[pod.log](https://a.test/x.log)",
+		"<https://a.test/x.log |pod.log >": "[pod.log](https://a.test/x.log)",
+		"<@U1 | Ann> <#C1 | ops>":          "@Ann #ops",
+		"<!subteam^S1 | @db> <!here |x>":   "@db @x",
+	})
+}
+
+func TestConvert_ReadsMattermostsMarkdown(t *testing.T) {
+	for text, want := range map[string]string{
+		"# Up\n*a* **b** [c](https://a.test/:x:) :x:": "# Up\n*a* **b** [c](https://a.test/:x:) ❌",
+		"<https://a.test|log> <https://b.test>":       "[log](https://a.test) <https://b.test>",
+		"<!channel>, @all, @allen, a@all.test":        "@channel, @channel, @allen, a@all.test",
+		"`:x: @all` and\n```\n<!here>\n```":           "`:x: @all` and\n```\n<!here>\n```",
+	} {
+		m, err := jsonvalue.Decode(json.NewDecoder(strings.NewReader(textMessage(text))))
+		require.NoError(t, err)
+		require.Equal(t, want, Converter{Notifies: true, Markdown: true}.Message(m), text)
+	}
+}
+
+func TestConvert_ReportsWhatIsLost(t *testing.T) {
+	const image = `{"type":"image","alt_text":"graph","slack_file":{"id":"F1"}}`
+	for message, want := range map[string][2]bool{
+		`{"text":"a","blocks":[{"type":"divider"}]}`:                           {false, false},
+		textMessage(strings.Repeat("a", maxSourceBytes)):                       {false, false},
+		textMessage(strings.Repeat("a", maxSourceBytes+1)):                     {true, false},
+		`{"blocks":[{"fields":[` + strings.Repeat("1,", maxBlocks) + `1]}]}`:   {true, false},
+		`{"text":"a","blocks":[{"type":"file","external_id":"x"}]}`:            {false, true},
+		`{"blocks":[{"type":"section","text":"a","accessory":` + image + `}]}`: {false, true},
+	} {
+		m, err := jsonvalue.Decode(json.NewDecoder(strings.NewReader(message)))
+		require.NoError(t, err)
+		result := Converter{}.Convert(m)
+		require.Equal(t, want, [2]bool{result.Cut, result.Dropped}, "%.80s", message)
+	}
+}
+
+func TestConvert_TranslatesIDs(t *testing.T) {
+	m, err := jsonvalue.Decode(json.NewDecoder(strings.NewReader(`{"blocks":[
+		{"type":"section","text":"<@U1|old> <!subteam^S1|@old> <#C1|old> <@U2|bo>"},
+		{"type":"image","alt_text":"graph","slack_file":{"id":"F1"}}]}`)))
+	require.NoError(t, err)
+	result := Converter{Notifies: true, Known: map[string]string{
+		"U1": "79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798", "S1": "oncall", "C1": "ops",
+		"F1": "https://a.test/1.png",
+	}}.Convert(m)
+	require.Equal(t, []string{"U1", "S1", "C1", "U2", "F1"}, result.IDs)
+	require.Regexp(t, `^nostr:npub1\w+ @oncall #ops @bo\n\n\[graph\]\(https://a.test/1.png\)$`, result.Text())
+	require.False(t, result.Dropped)
+}
+
 func TestMessage_ConvertsMrkdwn(t *testing.T) {
 	checkTexts(t, map[string]string{
 		"*a* *b* _c_ ~d~":                       "**a** **b** *c* ~~d~~",

@@ -137,9 +137,6 @@ func (p *parser) richSpan(e jsonvalue.Value) markdown.Span {
 	if e.Has("Raw") {
 		e, _ = jsonvalue.Decode(json.NewDecoder(strings.NewReader(e.Text("Raw")))) // malformed JSON has no fields
 	}
-	labeled := func(sign, field string, resolve func(id, label string) string) markdown.Span {
-		return mention(sign, e.Text(field), p.take(p.labels[e.Text(field)]), resolve)
-	}
 	var span markdown.Span
 	switch e.Text("type") {
 	case "emoji":
@@ -153,11 +150,11 @@ func (p *parser) richSpan(e jsonvalue.Value) markdown.Span {
 	case "usergroup":
 		span = p.group(e.Text("usergroup_id"), p.take(p.labels[e.Text("usergroup_id")]))
 	case "team":
-		span = labeled("@", "team_id", nil)
+		span = mention("@", e.Text("team_id"), p.take(p.labels[e.Text("team_id")]), nil)
 	case "broadcast":
 		span = p.broadcast(e.Text("range"), "")
 	case "channel":
-		span = labeled("#", "channel_id", p.Channel)
+		span = p.channel(e.Text("channel_id"), p.take(p.labels[e.Text("channel_id")]))
 	case "date":
 		span = link(cmp.Or(e.Text("fallback"), formatTime(e.Text("timestamp"))), e.Text("url"))
 	default: // text, links, colors, and mentions of messages, files and other objects

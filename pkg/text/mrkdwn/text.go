@@ -22,7 +22,7 @@ var (
 	// referencePattern matches a mention, a date, a labeled link or an address, with the target in group
 	// 1 or 3 and the label in group 2 or 4. Senders often fail to escape other text in angle brackets.
 	referencePattern = `<(?:([@#][\w.-]+|!(?:here|channel|everyone|group|\w+\^[^<>|\n]+)|` +
-		`(?:[A-Za-z][\w+.-]*://|mailto:|tel:)[^<>|\n]+)(?:\|([^<>]*))?|([A-Za-z][\w+.-]*:[^<>|\s]+)\|([^<>\n]*))>`
+		`(?:[A-Za-z][\w+.-]*://|mailto:|tel:)[^<>|\n]+)(?: *\|([^<>]*))?|([A-Za-z][\w+.-]*:[^<>|\s]+)\|([^<>\n]*))>`
 	anyReference     = regexp.MustCompile(referencePattern)
 	leadingReference = regexp.MustCompile(`^` + referencePattern)
 	// slackID matches what Slack itself writes for a user or a channel.
@@ -47,6 +47,9 @@ func isAlphanumeric(r rune) bool { return unicode.IsLetter(r) || unicode.IsNumbe
 
 // mrkdwn parses formatted text.
 func (p *parser) mrkdwn(text string) tree {
+	if p.Markdown {
+		return p.commonMark(text)
+	}
 	text = strings.ReplaceAll(p.take(text), "\r\n", "\n")
 	if strings.TrimSpace(text) == "" {
 		return nil
@@ -240,7 +243,7 @@ func (p *parser) code(source string) string {
 
 // splitReference returns the parts of a match of referencePattern.
 func splitReference(m []string) (target, label string) {
-	return entityDecoder.Replace(m[1] + m[3]), entityDecoder.Replace(m[2] + m[4])
+	return entityDecoder.Replace(strings.TrimRight(m[1]+m[3], " ")), entityDecoder.Replace(strings.Trim(m[2]+m[4], " "))
 }
 
 // reference converts a match of referencePattern.
@@ -250,7 +253,7 @@ func (p *parser) reference(m []string) markdown.Span {
 	case '@':
 		return p.user(target[1:], label)
 	case '#':
-		return mention("#", target[1:], label, p.Channel)
+		return p.channel(target[1:], label)
 	case '!':
 		// The forms are !here, !subteam^ID and !date^SECONDS^FORMAT^URL.
 		fields := append(strings.SplitN(target[1:], "^", 4), "", "", "")
@@ -277,15 +280,20 @@ func labelsIn(text string) map[string]string {
 }
 
 func (p *parser) user(id, label string) markdown.Span {
-	if key, err := nip19.ParsePubKey(id); err == nil && p.Notifies {
+	if key, err := nip19.ParsePubKey(cmp.Or(p.translate(id), id)); err == nil && p.Notifies {
 		npub, _ := nip19.Ref{Type: nip19.PubKey, PubKey: key}.Encode() // a key always has an npub
 		return markdown.Span{Text: "nostr:" + npub}
 	}
 	return mention("@", id, label, p.User)
 }
 
+func (p *parser) channel(id, label string) markdown.Span {
+	return mention("#", id, cmp.Or(p.translate(id), label), p.Channel)
+}
+
 // group prefers a handle to the label. Slack's own IDs are in uppercase, and handles are not.
 func (p *parser) group(id, label string) markdown.Span {
+	id = cmp.Or(p.translate(id), id)
 	if p.Notifies && id == strings.ToLower(id) {
 		label = ""
 	}

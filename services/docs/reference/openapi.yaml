@@ -161,7 +161,7 @@ paths:
       operationId: ListBots
       tags: [bot]
       summary: Lists the community's bots by name
-      description: 'Only owners and admins get their tokens, and guests get no bots. Caller: member.'
+      description: 'Only owners and admins get their tokens and channels, and guests get no bots. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       responses:
         "200":
@@ -511,7 +511,7 @@ paths:
     post:
       operationId: UpdateGroup
       tags: [group]
-      summary: Renames a group or changes up to 100 of its members
+      summary: Renames a group, sets its Slack ID or changes up to 100 of its members
       description: 'Caller: moderator. Maximum body: 16 KiB.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: handle, in: path, required: true, schema: {type: string}}]
@@ -3077,6 +3077,27 @@ paths:
       responses:
         "200": {content: {text/plain: {schema: {type: string}}}, description: OK}
         default: {$ref: '#/components/responses/Error'}
+  /webhooks/{id}/hooks/{secret}:
+    post:
+      operationId: PostMattermostWebhook
+      tags: [webhook]
+      summary: Posts a message whose text is Markdown, as for Mattermost
+      description: 'Its senders add /hooks/ and the secret to a base URL. Caller: holder of the secret.'
+      security: []
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}}
+        - {name: secret, in: path, required: true, schema: {type: string}}
+        - name: Idempotency-Key
+          in: header
+          description: For 3 days, a request with the same value and the same token or webhook posts no second message.
+          schema: {type: string}
+      requestBody:
+        content:
+          application/json: {schema: {additionalProperties: true, type: object}}
+        required: true
+      responses:
+        "200": {content: {text/plain: {schema: {type: string}}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
   /webhooks/{id}/{secret}:
     post:
       operationId: PostWebhookWithSecret
@@ -3718,9 +3739,19 @@ components:
           items: {$ref: '#/components/schemas/BotToken'}
           type: array
           description: tokens is sorted oldest first.
+        channels:
+          items: {$ref: '#/components/schemas/BotChannel'}
+          type: array
+          description: channels holds the bot's channels that the caller can see, by name, and hidden_channels counts the others. Neither has conversations.
+        hidden_channels: {type: integer}
       type: object
       required: [pubkey, name, tokens]
       description: Bot describes a bot.
+    BotChannel:
+      properties: {id: {type: string}, name: {type: string}}
+      type: object
+      required: [id, name]
+      description: BotChannel is a channel that a bot is in.
     BotList:
       properties: {bots: {items: {$ref: '#/components/schemas/Bot'}, type: array}}
       type: object
@@ -3730,7 +3761,7 @@ components:
       properties:
         name:
           type: string
-          description: name is shown as the author of the bot's messages. No other bot may have it.
+          description: name is shown as the author of the bot's messages. No member or other bot may have it.
       type: object
       required: [name]
       description: BotRequest describes a bot to create.
@@ -3759,6 +3790,10 @@ components:
         last_used_at:
           type: integer
           description: last_used_at is accurate to a minute. It is absent if the token was never used.
+        last_problem:
+          type: string
+          description: last_problem says why the latest request that failed was refused, or what its message lost. It has no name or text of a private channel. A later success does not clear it.
+        last_problem_at: {type: integer}
       type: object
       required: [id, name, scopes, issuer_left, suspended, created_at]
       description: BotToken describes a bot's token. Times are in Unix seconds.
@@ -3770,7 +3805,7 @@ components:
         scopes:
           items: {type: string}
           type: array
-          description: scopes can have channels:write and users:lookup. The token always gets the scope bot.
+          description: scopes can have chat:write.public, channels:write and users:lookup. The token always gets the scope bot.
         ttl_secs:
           type: integer
           description: ttl_secs is the token's lifetime. Without it, the token does not expire.
@@ -4779,6 +4814,9 @@ components:
         claim:
           type: string
           description: claim is the provider's name for a group whose source is claim.
+        slack_id:
+          type: string
+          description: slack_id is the ID by which Slack's messages mention the group, if it has one. Guests do not get it.
         member_count: {type: integer, description: member_count is 0 for guests.}
         joined:
           type: boolean
@@ -4796,6 +4834,9 @@ components:
         claim:
           type: string
           description: claim is the provider's name for a group whose source is claim.
+        slack_id:
+          type: string
+          description: slack_id is the ID by which Slack's messages mention the group, if it has one. Guests do not get it.
         member_count: {type: integer, description: member_count is 0 for guests.}
         joined:
           type: boolean
@@ -4842,6 +4883,9 @@ components:
         name: {type: string}
         add: {items: {type: string, pattern: '^[0-9a-f]{64}$'}, type: array}
         remove: {items: {type: string, pattern: '^[0-9a-f]{64}$'}, type: array}
+        slack_id:
+          type: string
+          description: slack_id makes <!subteam^ID> mention the group. An empty string removes the ID.
       type: object
       description: GroupUpdate changes a group. Empty fields change nothing. Remove applies after Add.
     HistoryPage:
@@ -7239,7 +7283,7 @@ components:
           description: last_posted_at is 0 if the webhook has never posted.
         last_problem:
           type: string
-          description: last_problem says why the latest request that failed was refused, or notified fewer people than it named. A later success does not clear it.
+          description: last_problem says why the latest request that failed was refused, or what its message lost. A later success does not clear it.
         last_problem_at:
           type: integer
           description: last_problem_at is 0 if there has been no problem.

@@ -99,7 +99,8 @@ func suitsGeneratedClients(route *api.Route) bool {
 	switch route {
 	case api.Manage.Route:
 		return false
-	case api.GetInfo, api.ResolveName, api.PostWebhook, api.PostWebhookWithSecret, api.TriggerWorkflow:
+	case api.GetInfo, api.ResolveName, api.PostWebhook, api.PostWebhookWithSecret, api.PostMattermostWebhook,
+		api.TriggerWorkflow:
 		return true
 	}
 	return !route.Raw || route.Caller == api.BlossomClient

@@ -64,8 +64,10 @@ overview:
       unit: ops
     - title: Refusals by shared pools
       help: The scope "total" means that a replica is full. Other scopes are one user's or community's share.
-      rate: apiary_pool_refusals_total
+      expr: "sum by (pool, scope) (rate(apiary_pool_refusals_total{}[])) > 0"
+      empty: None
       by: pool, scope
+      unit: ops
     - title: Quota usage
       help: The ten fullest quotas. Empty unless a community has a connection, rate or event-size quota, or has used half of another limit.
       empty: No quota is set
@@ -79,13 +81,29 @@ overview:
 writes:
   title: Write path
   panels:
-    - {title: Results sent to clients, rate: apiary_gateway_event_results_total, by: reason}
-    - {title: EVENT to OK, quantiles: apiary_gateway_event_duration_seconds}
+    - title: Results sent to clients
+      expr: "sum by (reason) (rate(apiary_gateway_event_results_total{}[])) > 0"
+      empty: No writes
+      by: reason
+      unit: ops
+    - title: Bots, webhooks and scripts
+      help: A refusal of Slack's API counts as invalid. Admins see each token's and webhook's last problem.
+      expr: >-
+        sum by (source, reason) (rate(apiary_gateway_event_results_total{relay="$relay", source!="client"}[])) > 0
+      empty: No requests
+      by: source, reason
+      unit: ops
+    - {title: Incoming webhooks, rate: apiary_workflow_webhook_requests_total, by: outcome}
+    - {title: Writes of workflows, rate: apiary_workflow_writes_total, by: reason}
+    - {title: Write latency, quantiles: apiary_gateway_event_duration_seconds}
     - {title: Events per ingest replica, rate: apiary_ingest_events_total, by: instance}
     - {title: Signature verification, quantiles: apiary_ingest_verify_duration_seconds}
     - {title: Postgres commit, quantiles: apiary_ingest_commit_duration_seconds}
     - {title: Transactions, rate: apiary_ingest_commit_duration_seconds_count, by: outcome}
-    - {title: Events per transaction, quantiles: apiary_ingest_batch_events, unit: short}
+    - title: Events per transaction
+      help: The average.
+      expr: "sum(rate(apiary_ingest_batch_events_sum{}[])) / (sum(rate(apiary_ingest_batch_events_count{}[])) > 0)"
+      empty: No writes
     - {title: Postgres connections in use, expr: "sum by (job) (pgxpool_acquired_connections{})", by: job}
     - title: Events authorized from the cache
       help: These take one statement per batch. Commands and replies read their state first.
@@ -127,7 +145,7 @@ reads:
   panels:
     - {title: Client messages, rate: apiary_gateway_received_frames_total, by: label}
     - {title: HTTP API requests, rate: apiary_gateway_http_requests_total, by: outcome}
-    - {title: REQ to EOSE, quantiles: apiary_gateway_req_duration_seconds}
+    - {title: Read latency, quantiles: apiary_gateway_req_duration_seconds}
     - {title: Wait for a shared pool (p99), quantiles: apiary_pool_wait_seconds, by: pool}
     - {title: Search service calls, rate: apiary_search_request_duration_seconds_count, by: call}
     - {title: Search service results, rate: apiary_search_request_duration_seconds_count, by: reason}
@@ -138,11 +156,15 @@ background:
   title: Background services
   panels:
     - {title: Dead letters, stat: true, expr: "sum(max by (consumer) (apiary_ingest_log_dead_letters{}))"}
-    - {title: Corrupt audit logs, stat: true, expr: "max(apiary_audit_corrupt_logs{})"}
+    - {title: Corrupt audit logs, stat: true, expr: "max(apiary_audit_corrupt_logs{})", empty: Not verified yet}
     - {title: Commit log size, stat: true, expr: "max(apiary_ingest_log_size_bytes{})", unit: bytes}
     - {title: Media stored, stat: true, expr: "max(apiary_media_stored_bytes{})", unit: bytes}
     - {title: Consumer lag, expr: "max by (consumer) (apiary_ingest_log_consumer_lag_seconds{})", by: consumer, unit: s}
-    - {title: Failures of periodic jobs, rate: apiary_job_failures_total, by: name}
+    - title: Failures of periodic jobs
+      expr: "sum by (name) (rate(apiary_job_failures_total{}[])) > 0"
+      empty: None
+      by: name
+      unit: ops
     - title: Clock offset
       help: How far the clock of Postgres is ahead of the time by which old data is deleted.
       expr: "max(apiary_ingest_clock_offset_seconds{})"

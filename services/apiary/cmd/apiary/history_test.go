@@ -46,6 +46,7 @@ func TestHistory(t *testing.T) {
 	defer s.kill()
 	for name, test := range map[string]func(*historyTest){
 		"workspace round trip": testRoundTrip, "any order": testAnyOrder, "bad input": testBadInput,
+		"slack IDs": testSlackIDs, "slack removals": testSlackRemovals,
 		"private content": testPrivateContent, "resume": testResume, "sync": testSync, "sync limits": testSyncLimits,
 		"vanish scope": testVanishScope, "channel ID collision": testChannelCollision, "sync hides IDs": testSyncHidesIDs,
 		"local channel": testLocalChannel, "channel origin": testChannelOrigin, "repeated import": testRepeatedImport,

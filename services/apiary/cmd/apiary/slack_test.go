@@ -177,7 +177,7 @@ SELECT community_id, sha256('ann@a.test'), '\x%s' FROM ingest.community_hosts WH
 	})
 	require.Subset(h, h.importSlack(host), map[string]string{"authors": "0/0", "messages": "2/1", "events": "2/0"})
 	require.Subset(h, h.importSlack(host), map[string]string{"messages": "0/1", "events": "0/0"})
-	h.refuses("another seed", "import", "slack", host, "slack.zip", "--work-dir", "elsewhere")
+	h.refuses("another seed", "import", "slack", host, "slack.zip", "--work-dir", "elsewhere", "--backfill")
 	requireReads("bo", private+"whisper later reply")
 	requireReads("eve", "")
 

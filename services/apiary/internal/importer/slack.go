@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -33,6 +34,7 @@ type Slack struct {
 	File        string `arg:"" help:"ZIP file that Slack exported, or the folder that it was unpacked to."`
 	URL         string `help:"Public address of the community, for the links to files. Default: https://HOST." env:"-" placeholder:"URL"`
 	NoDownloads bool   `help:"Do not download attachments from Slack. A later run can add them." env:"-"`
+	Backfill    bool   `help:"Also add the messages that are older than the last import, such as those of an earlier range of dates. This can bring back messages that were removed here." env:"-"`
 }
 
 // Run implements command.Command.
@@ -100,7 +102,13 @@ func (r *run) run(ctx context.Context) error {
 		return err
 	}
 	defer ledger.Close()
-	if err := r.resume(ctx, ledger); err != nil {
+	switch err := r.resume(ctx, ledger); {
+	case errors.Is(err, slack.ErrOtherSeed):
+		return r.addIDsWithoutSeed(ctx, err)
+	case err != nil:
+		return err
+	}
+	if err := r.keepUntil(); err != nil {
 		return err
 	}
 	// Keys that are not registered yet could authenticate, so they come before their memberships.
@@ -117,6 +125,12 @@ func (r *run) run(ctx context.Context) error {
 	}
 	if r.flags.DryRun {
 		return nil
+	}
+	if _, err := r.recordIDs(ctx, r.IDs(), new(r.SourceKey())[:]); err != nil {
+		return err
+	}
+	if r.CheckComplete() == nil {
+		_ = os.Remove(r.untilPath()) // at worst, the next run fills a gap that this one has filled
 	}
 	r.to.Report.Notef("Keep %s for any later import of this workspace, and delete it after the last.", r.seedPath())
 	return os.RemoveAll(r.Dir)
@@ -146,22 +160,42 @@ func (r *run) resume(ctx context.Context, ledger *os.File) error {
 	if err != nil {
 		return fmt.Errorf("read %s: %w", r.seedPath(), err)
 	}
-	bar := progress.Count(r.env.Progress(), "comparing", "events", 0)
-	err = r.Recall(ledger, func(visit func([]byte) error) error {
+	if err := r.Recall(ledger, r.scan(ctx)); err != nil || !isNew || r.flags.DryRun {
+		return err
+	}
+	return r.saveSeed()
+}
+
+func (r *run) scan(ctx context.Context) slack.Scan {
+	return func(visit func([]byte) error) error {
+		bar := progress.Count(r.env.Progress(), "comparing", "events", 0)
+		defer func() { _ = bar.Close() }()
 		return r.to.Scan(ctx, func(raw []byte) error {
 			_ = bar.Add(1)
 			return visit(raw)
 		})
-	})
-	_ = bar.Close()
-	if errors.Is(err, slack.ErrOtherSeed) {
-		return command.Usagef("%v; set --work-dir to the directory with the first run's %s, or use a new community",
-			err, filepath.Base(r.seedPath()))
 	}
-	if err != nil || !isNew || r.flags.DryRun {
+}
+
+// untilPath names the file that holds slack.Import.Until while a run is unfinished.
+func (r *run) untilPath() string { return r.Dir + ".unfinished" }
+
+// keepUntil lets the repetition of a run that was interrupted, or that lost a file, add what that run has left out.
+func (r *run) keepUntil() error {
+	text, err := os.ReadFile(r.untilPath())
+	switch {
+	case r.flags.Backfill:
+		r.Until = 0
+	case err == nil:
+		r.Until, err = strconv.ParseInt(string(text), 10, 64)
+		return err
+	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
-	return r.saveSeed()
+	if r.flags.DryRun {
+		return nil
+	}
+	return datadir.Replace(r.untilPath(), strconv.AppendInt(nil, r.Until, 10))
 }
 
 // saveSeed fails if a concurrent run has saved its own.

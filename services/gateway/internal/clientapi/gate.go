@@ -43,8 +43,11 @@ func (a *API) Handler(route *api.Route) http.Handler {
 	if h != nil && route.AcceptsSessions() {
 		h = a.allowToken(h, route)
 	}
-	if h != nil && readsFromSearch(route) {
-		h = a.measureRead(h)
+	if h != nil && (route == api.CallSlack || route == api.CallSlackWithGet) {
+		h = a.adaptSlack(h)
+	}
+	if h != nil {
+		h = a.measure(route, h)
 	}
 	switch route {
 	case api.Manage.Route:
@@ -53,18 +56,8 @@ func (a *API) Handler(route *api.Route) http.Handler {
 		h = a.shedPresencePolls(h)
 	case api.CallMCP:
 		h = challengeBearer(h)
-	case api.CallSlack, api.CallSlackWithGet:
-		h = a.adaptSlack(h)
 	}
 	return h
-}
-
-// measureRead counts the requests to next toward the availability of reads.
-func (a *API) measureRead(next http.Handler) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, end := a.Metrics.BeginRead(r.Context())
-		end(httpsnoop.CaptureMetrics(next, w, r.WithContext(ctx)).Code)
-	}
 }
 
 // forward returns a proxy to the route's service. If the gateway has nothing to check, the body is
@@ -82,8 +75,8 @@ func (a *API) forward(route *api.Route, backend http.RoundTripper) http.Handler 
 			body = verified
 			return nil
 		})
-		a.Metrics.HTTPRequest(r.Context(), err)
 		if err != nil {
+			a.Metrics.HTTPRequest(r.Context(), err)
 			httpapi.Fail(w, a.Mux.Public(r, err))
 			return
 		}
@@ -97,7 +90,8 @@ func (a *API) forward(route *api.Route, backend http.RoundTripper) http.Handler 
 		r = r.WithContext(httpapi.WithCaller(r.Context(), caller))
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		w.Header().Set("Cache-Control", "no-store") // the service may override it
-		proxy.ServeHTTP(w, r)
+		status := httpsnoop.CaptureMetrics(proxy, w, r).Code
+		a.Metrics.HTTPResponse(r.Context(), reasonOf(r, status, w.Header()))
 	})
 }
 

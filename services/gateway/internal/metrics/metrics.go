@@ -50,6 +50,7 @@ type Metrics struct {
 
 	frameLabels map[wire.Label]metric.AddOption
 	okReasons   map[fault.Reason]metric.AddOption
+	results     map[result]metric.AddOption
 	outcomes    map[string]metric.AddOption
 }
 
@@ -105,10 +106,10 @@ func New(m metric.Meter) (*Metrics, error) {
 		bytesOut:     b.atomicCounter("apiary_gateway_sent_bytes_total", "WebSocket bytes sent to clients."),
 		flushes:      b.atomicCounter("apiary_gateway_flushes_total", "Batched writes to client sockets."),
 		drops:        b.counter("apiary_gateway_dropped_events_total", "Live events dropped, by the limit reached."),
-		oks:          b.counter("apiary_gateway_event_results_total", "OK replies to EVENT messages, by reason."),
+		oks:          b.counter("apiary_gateway_event_results_total", "Results of writes, by source and reason."),
 		reads:        b.counter("apiary_gateway_reads_total", "Reads by clients, by outcome: accepted or unavailable."),
-		eventTime:    b.seconds("apiary_gateway_event_duration_seconds", "Time from an EVENT to its OK."),
-		reqTime:      b.seconds("apiary_gateway_req_duration_seconds", "Time from a REQ to its EOSE or CLOSED."),
+		eventTime:    b.seconds("apiary_gateway_event_duration_seconds", "Time from a write to its result."),
+		reqTime:      b.seconds("apiary_gateway_req_duration_seconds", "Time of a read over HTTP, or from a REQ to EOSE."),
 		countTime:    b.seconds("apiary_gateway_count_duration_seconds", "Time from a COUNT to its reply."),
 		subs:         b.gauge("apiary_gateway_subscriptions", "Open subscriptions."),
 		lagged:       b.counter("apiary_gateway_lagged_subscriptions_total", "Subscriptions closed as lagged, by cause."),
@@ -128,6 +129,7 @@ func New(m metric.Meter) (*Metrics, error) {
 
 		frameLabels: make(map[wire.Label]metric.AddOption),
 		okReasons:   make(map[fault.Reason]metric.AddOption),
+		results:     make(map[result]metric.AddOption),
 		outcomes:    make(map[string]metric.AddOption),
 	}
 	for l := wire.LabelUnknown; l <= wire.LabelAuth; l++ {
@@ -137,7 +139,11 @@ func New(m metric.Meter) (*Metrics, error) {
 		x.outcomes[o] = set(attribute.String("outcome", o))
 	}
 	for r := range commonv1.Reason_name {
-		x.okReasons[fault.Reason(r)] = set(attribute.String("reason", fault.Label(fault.Reason(r))))
+		reason := attribute.String("reason", fault.Label(fault.Reason(r)))
+		x.okReasons[fault.Reason(r)] = set(reason)
+		for _, source := range sources {
+			x.results[result{source, fault.Reason(r)}] = set(attribute.String("source", string(source)), reason)
+		}
 	}
 	return x, errors.Join(b.errs...)
 }
@@ -166,6 +172,11 @@ func (x *Metrics) Init(ctx context.Context) {
 	x.upgrades.Add(ctx, 0, x.outcomes[OutcomeUnavailable])
 	x.reads.Add(ctx, 0, x.outcomes[OutcomeUnavailable])
 	x.lagged.Add(ctx, 0, x.outcomes[OutcomePositionLost])
+	for _, source := range sources { // a rate misses the failures that a series starts with
+		for _, r := range []fault.Reason{fault.Overloaded, fault.Timeout, fault.InternalFault} {
+			x.oks.Add(ctx, 0, x.results[result{source, r}])
+		}
+	}
 }
 
 // Connected adjusts the number of open connections by n.
@@ -204,12 +215,6 @@ func (x *Metrics) Dropped(ctx context.Context, outcome string, n int64) {
 	x.drops.Add(ctx, n, labelsFor(x.outcomes, outcome))
 }
 
-// OK records the result and latency of an EVENT.
-func (x *Metrics) OK(ctx context.Context, r fault.Reason, seconds float64) {
-	x.oks.Add(ctx, 1, labelsFor(x.okReasons, r))
-	x.eventTime.Record(ctx, seconds)
-}
-
 type skipKey struct{}
 
 // BeginRead starts a client's read, which the availability SLO counts once, after all retries. end takes the
@@ -234,7 +239,13 @@ func SkipRead(ctx context.Context) {
 	}
 }
 
-// Req records the time from a REQ to EOSE or CLOSED.
+// IsSkipped reports whether SkipRead was called for the read that ctx belongs to.
+func IsSkipped(ctx context.Context) bool {
+	skipped, ok := ctx.Value(skipKey{}).(*atomic.Bool)
+	return ok && skipped.Load()
+}
+
+// Req records the time of a read over HTTP, or from a REQ to EOSE or CLOSED.
 func (x *Metrics) Req(ctx context.Context, seconds float64) { x.reqTime.Record(ctx, seconds) }
 
 // Count records the time from a COUNT to its reply.
@@ -291,8 +302,13 @@ func (x *Metrics) Linked(ctx context.Context, n int64) { x.links.Add(ctx, n) }
 
 // HTTPRequest counts an HTTP API request that ended with err, which is nil on success.
 func (x *Metrics) HTTPRequest(ctx context.Context, err error) {
+	x.HTTPResponse(ctx, fault.ReasonOf(err))
+}
+
+// HTTPResponse is HTTPRequest for a request that another service has answered.
+func (x *Metrics) HTTPResponse(ctx context.Context, r fault.Reason) {
 	var outcome string
-	switch fault.ReasonOf(err) {
+	switch r {
 	case fault.Accepted:
 		outcome = OutcomeAccepted
 	case fault.AuthRequired:

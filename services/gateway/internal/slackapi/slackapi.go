@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -26,6 +27,9 @@ var names = map[errcode.Code]string{
 	errcode.TooLarge:           "msg_too_long",
 	errcode.Internal:           "internal_error",
 }
+
+// receiving matches the paths of the methods with which an app receives events.
+var receiving = regexp.MustCompile(`/(?:apps|rtm)\.[^/]*$`)
 
 // Adapt lets Slack's clients call next, the complete handler of api.CallSlack. read returns a request's body.
 func Adapt(next http.Handler, read func(http.ResponseWriter, *http.Request) ([]byte, error)) http.HandlerFunc {
@@ -49,6 +53,9 @@ func Adapt(next http.Handler, read func(http.ResponseWriter, *http.Request) ([]b
 
 // normalize returns r as a POST with a bearer token and one JSON object.
 func normalize(r *http.Request, body []byte) (*http.Request, *refusal) {
+	if receiving.MatchString(r.URL.Path) { // before the token, because Socket Mode has one of another kind
+		return nil, &refusal{"unknown_method", api.SlackUnsupported}
+	}
 	args, refused := decode(r.URL.RawQuery, r.Header.Get("Content-Type"), body)
 	if refused != nil {
 		return nil, refused
@@ -106,6 +113,7 @@ func translate(w http.ResponseWriter, response *recorder) {
 func fail(w http.ResponseWriter, status int, name, detail string) {
 	w.Header().Del("Content-Length")
 	w.Header().Del("WWW-Authenticate")
+	w.Header().Set(api.SlackFailureHeader, name)
 	httpapi.WriteJSON(w, status, map[string]any{
 		"ok": false, "error": name, "response_metadata": map[string][]string{"messages": {detail}},
 	})

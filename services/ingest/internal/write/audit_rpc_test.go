@@ -55,6 +55,8 @@ var unaudited = map[string]string{
 	"ConsumeToken":    "replay protection; the authenticated request is audited instead",
 
 	"PublishRepositoryState": "media audits the push",
+	"TranslateSlackIDs":      "read-only",
+	"ImportSlackIDs":         "grants nothing, and follows ImportAuthors or ExportEvents",
 
 	"JoinHuddle":  "kind 48101 records it; only a new channel membership is audited",
 	"LeaveHuddle": "kind 48102 records it",

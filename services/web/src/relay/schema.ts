@@ -197,7 +197,7 @@ export interface paths {
         };
         /**
          * Lists the community's bots by name
-         * @description Only owners and admins get their tokens, and guests get no bots. Caller: member.
+         * @description Only owners and admins get their tokens and channels, and guests get no bots. Caller: member.
          */
         get: operations["ListBots"];
         put?: never;
@@ -550,7 +550,7 @@ export interface paths {
         get: operations["GetGroup"];
         put?: never;
         /**
-         * Renames a group or changes up to 100 of its members
+         * Renames a group, sets its Slack ID or changes up to 100 of its members
          * @description Caller: moderator. Maximum body: 16 KiB.
          */
         post: operations["UpdateGroup"];
@@ -3634,6 +3634,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/webhooks/{id}/hooks/{secret}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Posts a message whose text is Markdown, as for Mattermost
+         * @description Its senders add /hooks/ and the secret to a base URL. Caller: holder of the secret.
+         */
+        post: operations["PostMattermostWebhook"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/webhooks/{id}/{secret}": {
         parameters: {
             query?: never;
@@ -4139,6 +4159,14 @@ export interface components {
             name: string;
             /** @description tokens is sorted oldest first. */
             tokens: components["schemas"]["BotToken"][];
+            /** @description channels holds the bot's channels that the caller can see, by name, and hidden_channels counts the others. Neither has conversations. */
+            channels?: components["schemas"]["BotChannel"][];
+            hidden_channels?: number;
+        };
+        /** @description BotChannel is a channel that a bot is in. */
+        BotChannel: {
+            id: string;
+            name: string;
         };
         /** @description BotList lists bots. */
         BotList: {
@@ -4146,7 +4174,7 @@ export interface components {
         };
         /** @description BotRequest describes a bot to create. */
         BotRequest: {
-            /** @description name is shown as the author of the bot's messages. No other bot may have it. */
+            /** @description name is shown as the author of the bot's messages. No member or other bot may have it. */
             name: string;
         };
         /** @description BotToken describes a bot's token. Times are in Unix seconds. */
@@ -4167,12 +4195,15 @@ export interface components {
             expires_at?: number;
             /** @description last_used_at is accurate to a minute. It is absent if the token was never used. */
             last_used_at?: number;
+            /** @description last_problem says why the latest request that failed was refused, or what its message lost. It has no name or text of a private channel. A later success does not clear it. */
+            last_problem?: string;
+            last_problem_at?: number;
         };
         /** @description BotTokenRequest describes a bot's token to create. */
         BotTokenRequest: {
             /** @description name describes the token's purpose. It need not be unique. */
             name: string;
-            /** @description scopes can have channels:write and users:lookup. The token always gets the scope bot. */
+            /** @description scopes can have chat:write.public, channels:write and users:lookup. The token always gets the scope bot. */
             scopes?: string[];
             /** @description ttl_secs is the token's lifetime. Without it, the token does not expire. */
             ttl_secs?: number;
@@ -4837,6 +4868,8 @@ export interface components {
             source: components["schemas"]["GroupSource"];
             /** @description claim is the provider's name for a group whose source is claim. */
             claim?: string;
+            /** @description slack_id is the ID by which Slack's messages mention the group, if it has one. Guests do not get it. */
+            slack_id?: string;
             /** @description member_count is 0 for guests. */
             member_count: number;
             /** @description joined reports whether the caller is a member. */
@@ -4850,6 +4883,8 @@ export interface components {
             source: components["schemas"]["GroupSource"];
             /** @description claim is the provider's name for a group whose source is claim. */
             claim?: string;
+            /** @description slack_id is the ID by which Slack's messages mention the group, if it has one. Guests do not get it. */
+            slack_id?: string;
             /** @description member_count is 0 for guests. */
             member_count: number;
             /** @description joined reports whether the caller is a member. */
@@ -4885,6 +4920,8 @@ export interface components {
             name?: string;
             add?: string[];
             remove?: string[];
+            /** @description slack_id makes <!subteam^ID> mention the group. An empty string removes the ID. */
+            slack_id?: string;
         };
         /** @description HistoryPage is a part of a timeline. */
         HistoryPage: {
@@ -6515,7 +6552,7 @@ export interface components {
             issued_by?: string;
             /** @description last_posted_at is 0 if the webhook has never posted. */
             last_posted_at: number;
-            /** @description last_problem says why the latest request that failed was refused, or notified fewer people than it named. A later success does not clear it. */
+            /** @description last_problem says why the latest request that failed was refused, or what its message lost. A later success does not clear it. */
             last_problem?: string;
             /** @description last_problem_at is 0 if there has been no problem. */
             last_problem_at?: number;
@@ -6630,6 +6667,7 @@ export type AuditProof = components['schemas']['AuditProof'];
 export type Availability = components['schemas']['Availability'];
 export type Blocked = components['schemas']['Blocked'];
 export type Bot = components['schemas']['Bot'];
+export type BotChannel = components['schemas']['BotChannel'];
 export type BotList = components['schemas']['BotList'];
 export type BotRequest = components['schemas']['BotRequest'];
 export type BotToken = components['schemas']['BotToken'];
@@ -11299,6 +11337,39 @@ export interface operations {
             };
             path: {
                 id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    [key: string]: unknown;
+                };
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/plain": string;
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    PostMattermostWebhook: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description For 3 days, a request with the same value and the same token or webhook posts no second message. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                id: string;
+                secret: string;
             };
             cookie?: never;
         };

@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
@@ -25,12 +26,13 @@ GROUP BY s.status`, stmt.Uses("runs_unfinished"), stmt.CrossesCommunities("runs"
 
 type metrics struct {
 	runs, skips, jobErrors metric.Int64Counter
+	writes                 metric.Int64Counter
 	stepDuration           metric.Float64Histogram
 }
 
 func newMetrics(meter metric.Meter, db *pgxpool.Pool) (*metrics, error) {
 	var m metrics
-	var errs [5]error
+	var errs [6]error
 	m.runs, errs[0] = meter.Int64Counter("apiary_workflow_runs", metric.WithUnit("{run}"),
 		metric.WithDescription("Runs that ended, by trigger and status."))
 	m.skips, errs[1] = meter.Int64Counter("apiary_workflow_skipped_triggers", metric.WithUnit("{trigger}"),
@@ -52,7 +54,23 @@ func newMetrics(meter metric.Meter, db *pgxpool.Pool) (*metrics, error) {
 			})
 			return nil
 		}))
+	m.writes, errs[5] = meter.Int64Counter("apiary_workflow_writes", metric.WithUnit("{attempt}"),
+		metric.WithDescription("Attempts of runs to publish their messages and status events, by reason."))
 	return &m, errors.Join(errs[:]...)
+}
+
+// countWrite counts an attempt to publish that ended with err, unless this replica is stopping.
+func (m *metrics) countWrite(ctx context.Context, err error) {
+	reason := fault.Accepted
+	switch {
+	case errors.Is(ctx.Err(), context.Canceled):
+		return
+	case ctx.Err() != nil:
+		reason = fault.Timeout
+	case err != nil:
+		reason = fault.Overloaded
+	}
+	m.writes.Add(ctx, 1, label("reason", fault.Label(reason)))
 }
 
 func label[T ~string](key string, value T) metric.MeasurementOption {

@@ -75,7 +75,8 @@ func (e *Engine) flushOutbox(ctx context.Context, r *run) error {
 // publish returns one result per draft, or an error if any outcome is not final. cause is empty for status events.
 func (e *Engine) publish(
 	ctx context.Context, community tenant.ID, cause origin.Origin, drafts ...draft,
-) ([]*ingestv1.RelayResult, error) {
+) (_ []*ingestv1.RelayResult, err error) {
+	defer func() { e.metrics.countWrite(ctx, err) }()
 	req := &ingestv1.PublishAsRelayRequest{Community: int64(community)}
 	for _, d := range drafts {
 		pb := &ingestv1.RelayDraft{Kind: uint32(d.Kind), CreatedAt: d.CreatedAt, Content: d.Content, Origin: string(cause)}

@@ -113,8 +113,8 @@ type delivery struct {
 	window time.Duration
 	// mentions holds the tags for the message's mentions. A retry uses those of its reservation instead.
 	mentions nostr.Tags
-	// problem is set if the message notifies fewer people than it names.
-	problem string
+	// problems says what the message has lost.
+	problems []string
 }
 
 // reservation is a row of sqlReadDelivery.

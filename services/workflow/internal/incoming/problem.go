@@ -20,11 +20,14 @@ WHERE id = $1 AND (last_problem <> $2 OR last_problem_at < now() - interval '10 
 // recordProblem keeps what went wrong with a request for the channel's admins, because few senders show a response.
 // err is the request's result. d.hook is nil if the request names no webhook.
 func (s *Service) recordProblem(ctx context.Context, d *delivery, err error) {
-	problem := d.problem
-	if errors.Is(err, errUnknown) {
+	var problem string
+	switch {
+	case errors.Is(err, errUnknown):
 		problem = "refused: the secret or the signature is wrong"
-	} else if err != nil {
+	case err != nil:
 		problem = "refused: " + fault.Message(err)
+	case len(d.problems) > 0:
+		problem = "posted, but " + strings.Join(d.problems, ", and ")
 	}
 	if d.hook != nil && problem != "" {
 		problem = strings.ToValidUTF8(strings.ReplaceAll(fmt.Sprintf("%.300s", problem), "\x00", ""), "")

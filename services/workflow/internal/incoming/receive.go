@@ -65,6 +65,8 @@ type Request struct {
 	ID, Secret string
 	Header     http.Header
 	Body       []byte
+	// Mattermost is set for api.PostMattermostWebhook.
+	Mattermost bool
 }
 
 // hook is a row of sqlHook.
@@ -121,9 +123,12 @@ func (s *Service) accept(ctx context.Context, req Request) (d delivery, err erro
 	case !d.hook.Active:
 		return d, errCreator
 	}
-	d.message, err = payload.Parse(req.Body, req.Header.Get("Content-Type"), req.Header.Get("X-GitHub-Event"))
+	err = s.parse(ctx, &d, payload.Request{
+		Body: req.Body, ContentType: req.Header.Get("Content-Type"), GitHubEvent: req.Header.Get("X-GitHub-Event"),
+		Mattermost: req.Mattermost,
+	})
 	if err != nil {
-		return d, fault.New(fault.Invalid, err.Error())
+		return d, err
 	}
 	d.identify(cmp.Or(req.Header.Get(api.IdempotencyKeyHeader), req.Header.Get("X-GitHub-Delivery")), req.Body)
 	if err := s.trace(ctx, &d, req.Header.Get(workflow.ChainHeader)); err != nil {

@@ -1,5 +1,5 @@
 // Package payload converts the body of an incoming webhook to a Markdown message. It reads the
-// formats of Slack's incoming webhooks, Alertmanager, Grafana and GitHub.
+// formats of Slack's and Mattermost's incoming webhooks, Alertmanager, Grafana and GitHub, and plain text.
 package payload
 
 import (
@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"mime"
 	"regexp"
 	"strings"
 
@@ -25,6 +26,8 @@ type Format string
 // The supported formats.
 const (
 	Slack        Format = "slack"
+	Mattermost   Format = "mattermost"
+	PlainText    Format = "text"
 	Alertmanager Format = "alertmanager"
 	Grafana      Format = "grafana"
 	GitHub       Format = "github"
@@ -44,27 +47,67 @@ type Message struct {
 	// Occurrence identifies the alerts of a notification, with their states and start times. It is empty
 	// if the request does not identify them.
 	Occurrence string
+	// IDs, Cut and Dropped are as in mrkdwn.Result.
+	IDs          []string
+	Cut, Dropped bool
 }
 
-// Parse converts a body that is a JSON object, or a URL-encoded form with one in the field
-// "payload". contentType and githubEvent are the request's Content-Type and X-GitHub-Event headers, if
-// any. Errors are safe to show to the sender.
-func Parse(body []byte, contentType, githubEvent string) (m Message, err error) {
-	root, err := decode(body, contentType)
+// Request is what a sender has sent.
+type Request struct {
+	// Body is a JSON object, a URL-encoded form with one in the field "payload", or plain text.
+	Body []byte
+	// ContentType and GitHubEvent are the headers Content-Type and X-GitHub-Event, if any.
+	ContentType, GitHubEvent string
+	// Mattermost is set if the sender used Mattermost's path, and so writes Markdown.
+	Mattermost bool
+	// Known translates the IDs in Message.IDs, as in mrkdwn.Converter.
+	Known map[string]string
+}
+
+// Parse converts a request. Errors are safe to show to the sender.
+func Parse(req Request) (m Message, err error) {
+	if text := plainText(req); text != "" {
+		m = Message{Format: PlainText, Text: text}
+	} else {
+		m, err = parseJSON(req)
+	}
+	m.Text = strings.ToValidUTF8(m.Text, "\uFFFD")
+	m.Cut = m.Cut || len(m.Text) > MaxTextSize
+	m.Text = markdown.Truncate(m.Text, MaxTextSize)
+	return m, err
+}
+
+// startsJSON matches a body with JSON, which many senders label as plain text.
+var startsJSON = regexp.MustCompile(`^\s*(?:payload=)?(?:\{|%7[Bb])`)
+
+// plainText returns Markdown that shows a text/plain body as it is, or "" for any other body.
+func plainText(req Request) string {
+	mediaType, _, _ := mime.ParseMediaType(req.ContentType)
+	if mediaType != "text/plain" {
+		return ""
+	}
+	text, err := charset.Decode(req.Body, req.ContentType)
+	if err != nil || startsJSON.MatchString(text) { // decode reports the error
+		return ""
+	}
+	return markdown.Render(markdown.Paragraph{{Text: strings.TrimSpace(text)}})
+}
+
+func parseJSON(req Request) (m Message, err error) {
+	root, err := decode(req.Body, req.ContentType)
 	if err != nil {
 		return m, err
 	}
 	isSlack := root.Has("text") || root.Has("blocks") || root.Has("attachments")
 	switch {
-	case githubEvent != "" && !isSlack: // Gitea sends the header in Slack's format too
-		m = parseGitHub(githubEvent, root)
+	case req.GitHubEvent != "" && !isSlack: // Gitea sends the header in Slack's format too
+		m = parseGitHub(req.GitHubEvent, root)
 	case root.Has("alerts") && !isSlack:
 		m, err = parseAlerts(root)
 	default:
-		m, err = parseSlack(root)
-		m.MayMention = githubEvent == ""
+		m, err = parseSlack(root, req)
+		m.MayMention = req.GitHubEvent == ""
 	}
-	m.Text = markdown.Truncate(strings.ToValidUTF8(m.Text, "\uFFFD"), MaxTextSize)
 	return m, err
 }
 
@@ -86,7 +129,7 @@ func decode(raw []byte, contentType string) (jsonvalue.Value, error) {
 		}
 	}
 	if text == "" {
-		return jsonvalue.Value{}, errors.New(`the body must be JSON, or a form with JSON in the field "payload"`)
+		return jsonvalue.Value{}, errors.New(`the body must be JSON, a form with JSON in the field "payload", or text/plain`)
 	}
 	root, err := decodeJSON([]byte(text))
 	if err == nil && !root.IsObject() {

@@ -100,9 +100,26 @@ var conversions = []struct{ name, event, body, want string }{
 
 func TestParse_ConvertsEachFormat(t *testing.T) {
 	for _, tt := range conversions {
-		m, err := Parse([]byte(tt.body), "", tt.event)
+		m, err := Parse(Request{Body: []byte(tt.body), GitHubEvent: tt.event})
 		require.NoError(t, err, tt.name)
 		require.Equal(t, tt.want, m.Text, tt.name)
+	}
+}
+
+func TestParse_TakesPlainTextAsItIs(t *testing.T) {
+	for body, want := range map[string]string{
+		"[CRIT] *disk* @oncall\n": `[CRIT] \*disk\* @oncall`,
+		"payload=too large":       "payload=too large",
+	} {
+		m, err := Parse(Request{Body: []byte(body), ContentType: "text/plain; charset=utf-8"})
+		require.NoError(t, err)
+		require.Equal(t, want, m.Text)
+		require.False(t, m.MayMention)
+	}
+	for _, body := range []string{` {"text":"*a*"}`, `payload={"text":"*a*"}`, `payload=%7B"text":"*a*"%7D`} {
+		m, err := Parse(Request{Body: []byte(body), ContentType: "text/plain"})
+		require.NoError(t, err)
+		require.Equal(t, "**a**", m.Text)
 	}
 }
 
@@ -121,14 +138,14 @@ func TestParse_ExplainsBadInput(t *testing.T) {
 		`{"status":"fine","alerts":[{}]}`:  `"status" must be`,
 		`{"attachments":[{"color":"no"}]}`: "nothing to post",
 	} {
-		_, err := Parse([]byte(body), "", "")
+		_, err := Parse(Request{Body: []byte(body)})
 		require.ErrorContains(t, err, want, body)
 	}
 }
 
 func TestParse_KeepsIssueAndItsCommentsInOneThread(t *testing.T) {
 	thread := func(event, body string) string {
-		m, err := Parse([]byte(body), "", event)
+		m, err := Parse(Request{Body: []byte(body), GitHubEvent: event})
 		require.NoError(t, err)
 		return m.Thread
 	}
@@ -141,7 +158,7 @@ func TestParse_KeepsIssueAndItsCommentsInOneThread(t *testing.T) {
 func TestParse_IdentifiesAlertsOnlyByWhatTheRequestStates(t *testing.T) {
 	occurrence := func(last string) string {
 		listed := strings.Repeat(`{"status":"firing","startsAt":"1"},`, maxListedAlerts)
-		m, err := Parse([]byte(`{"status":"firing","alerts":[`+listed+last+`]}`), "", "")
+		m, err := Parse(Request{Body: []byte(`{"status":"firing","alerts":[` + listed + last + `]}`)})
 		require.NoError(t, err)
 		return m.Occurrence
 	}
@@ -167,7 +184,7 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Add(`{"text":"`+strings.Repeat("é", MaxTextSize)+`"}`, "")
 	f.Fuzz(func(t *testing.T, body, event string) {
-		if m, err := Parse([]byte(body), "", event); err == nil {
+		if m, err := Parse(Request{Body: []byte(body), GitHubEvent: event}); err == nil {
 			require.NotEmpty(t, m.Text)
 			require.LessOrEqual(t, len(m.Text), MaxTextSize)
 			require.True(t, utf8.ValidString(m.Text))
@@ -183,7 +200,7 @@ func TestParse_DecodesOtherEncodings(t *testing.T) {
 		{"payload=%7B%22text%22:%22%E4%E0%22%7D", "application/x-www-form-urlencoded; charset=cp1251", "да"},
 		{"\xff\xfe" + strings.Join(strings.Split(`{"text":"a"}`, ""), "\x00") + "\x00", "", "a"},
 	} {
-		m, err := Parse([]byte(tt.body), tt.contentType, "")
+		m, err := Parse(Request{Body: []byte(tt.body), ContentType: tt.contentType})
 		require.NoError(t, err)
 		require.Equal(t, tt.want, m.Text)
 	}
@@ -193,7 +210,7 @@ func TestParse_RefusesAnUndeclaredEncoding(t *testing.T) {
 	t.Parallel()
 	for _, body := range []string{"{\"text\":\"\xce\xf8\xe8\xe1\xea\xe0\"}", "payload=%7B%22text%22:%22b%B3%B9d%22%7D"} {
 		for _, contentType := range []string{"", "application/json; charset=utf-8"} {
-			_, err := Parse([]byte(body), contentType, "")
+			_, err := Parse(Request{Body: []byte(body), ContentType: contentType})
 			require.ErrorContains(t, err, "send UTF-8, or name its charset", body)
 		}
 	}
@@ -216,7 +233,7 @@ func TestDecodeJSON_KeepsAWindowsPath(t *testing.T) {
 
 func TestParse_ListsTenCommits(t *testing.T) {
 	body := `{"sender":{"login":"kim"},"commits":[` + strings.Repeat(`{"message":"listed"},`, maxListedCommits) + `{}]}`
-	m, err := Parse([]byte(body), "", "push")
+	m, err := Parse(Request{Body: []byte(body), GitHubEvent: "push"})
 	require.NoError(t, err)
 	require.Equal(t, maxListedCommits, strings.Count(m.Text, "listed"))
 	require.Contains(t, m.Text, "- and 1 more")

@@ -12,7 +12,7 @@ import (
 
 // parseSlack ignores channel and the icon fields. It puts username into the text, so that senders who share a
 // webhook can be told apart, and none can pose as the message's author.
-func parseSlack(root jsonvalue.Value) (Message, error) {
+func parseSlack(root jsonvalue.Value, req Request) (Message, error) {
 	for _, name := range []string{"blocks", "attachments"} {
 		// Slack's Web API takes these lists as JSON in a string, and some senders do so here too.
 		if encoded := root.Text(name); encoded != "" {
@@ -24,7 +24,11 @@ func parseSlack(root jsonvalue.Value) (Message, error) {
 			return Message{}, fmt.Errorf("%q must be a list", name)
 		}
 	}
-	m := Message{Format: Slack, Text: mrkdwn.Converter{Notifies: true}.Message(root)}
+	result := mrkdwn.Converter{Notifies: true, Markdown: req.Mattermost, Known: req.Known}.Convert(root)
+	m := Message{Format: Slack, Text: result.Text(), IDs: result.IDs, Cut: result.Cut, Dropped: result.Dropped}
+	if req.Mattermost {
+		m.Format = Mattermost
+	}
 	if m.Text == "" && root.Text("message") != "" { // as Apprise and other generic senders have it
 		m.Text = markdown.Join("\n", markdown.Bold(root.Text("title")), root.Text("message"))
 	}

@@ -21,7 +21,8 @@ func (s *server) handleWebhooks(m *httpapi.Mux) {
 	m.Handle(api.ListWebhooks, s.listWebhooks)
 	m.Handle(api.RevokeWebhook, s.revokeWebhook)
 	m.Handle(api.RotateWebhook, s.webhooks.Rotate)
-	m.HandleRaw(s.withBody(s.postMessage), api.PostWebhook, api.PostWebhookWithSecret)
+	m.HandleRaw(s.postMessage(false), api.PostWebhook, api.PostWebhookWithSecret)
+	m.HandleRaw(s.postMessage(true), api.PostMattermostWebhook)
 	m.HandleRaw(s.withBody(s.trigger), api.TriggerWorkflow)
 }
 
@@ -55,18 +56,20 @@ func (s *server) withBody(
 	}
 }
 
-// postMessage responds with the plain text "ok", as Slack does. Some senders require it.
-func (s *server) postMessage(ctx context.Context, w http.ResponseWriter, r *http.Request, body []byte) error {
-	err := s.webhooks.Receive(ctx, incoming.Request{
-		Community: httpapi.CallerFrom(ctx).Community,
-		ID:        r.PathValue("id"), Secret: r.PathValue("secret"), Header: r.Header, Body: body,
+// postMessage responds with the plain text "ok", as Slack and Mattermost do. Some senders require it.
+func (s *server) postMessage(mattermost bool) httpapi.RawHandler {
+	return s.withBody(func(ctx context.Context, w http.ResponseWriter, r *http.Request, body []byte) error {
+		err := s.webhooks.Receive(ctx, incoming.Request{
+			Community: httpapi.CallerFrom(ctx).Community,
+			ID:        r.PathValue("id"), Secret: r.PathValue("secret"), Header: r.Header, Body: body, Mattermost: mattermost,
+		})
+		if err != nil {
+			return err
+		}
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		_, _ = io.WriteString(w, "ok") // fails only if the client has disconnected
+		return nil
 	})
-	if err != nil {
-		return err
-	}
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	_, _ = io.WriteString(w, "ok") // fails only if the client has disconnected
-	return nil
 }
 
 func (s *server) trigger(ctx context.Context, w http.ResponseWriter, r *http.Request, body []byte) error {

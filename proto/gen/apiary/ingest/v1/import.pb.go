@@ -463,6 +463,181 @@ func (x *ImportAuthorsResponse) GetClaimed() int64 {
 	return 0
 }
 
+// ImportSlackIDsRequest lists at most 100 IDs.
+type ImportSlackIDsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the tenant.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// ids may have been recorded before.
+	Ids []*SlackID `protobuf:"bytes,2,rep,name=ids,proto3" json:"ids,omitempty"`
+	// source_key, if set, is the 32-byte key that the channels must have been imported from.
+	SourceKey     []byte `protobuf:"bytes,3,opt,name=source_key,json=sourceKey,proto3" json:"source_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportSlackIDsRequest) Reset() {
+	*x = ImportSlackIDsRequest{}
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportSlackIDsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportSlackIDsRequest) ProtoMessage() {}
+
+func (x *ImportSlackIDsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportSlackIDsRequest.ProtoReflect.Descriptor instead.
+func (*ImportSlackIDsRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ImportSlackIDsRequest) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *ImportSlackIDsRequest) GetIds() []*SlackID {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+func (x *ImportSlackIDsRequest) GetSourceKey() []byte {
+	if x != nil {
+		return x.SourceKey
+	}
+	return nil
+}
+
+// SlackID is the ID of an author or of a channel.
+type SlackID struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// id is Slack's ID.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// author is the 32-byte key that signs an author's events.
+	Author []byte `protobuf:"bytes,2,opt,name=author,proto3" json:"author,omitempty"`
+	// channel is the channel's ID here, if author is empty.
+	Channel       string `protobuf:"bytes,3,opt,name=channel,proto3" json:"channel,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SlackID) Reset() {
+	*x = SlackID{}
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SlackID) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SlackID) ProtoMessage() {}
+
+func (x *SlackID) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SlackID.ProtoReflect.Descriptor instead.
+func (*SlackID) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SlackID) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *SlackID) GetAuthor() []byte {
+	if x != nil {
+		return x.Author
+	}
+	return nil
+}
+
+func (x *SlackID) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+// ImportSlackIDsResponse is the result of ImportSlackIDs.
+type ImportSlackIDsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// recorded has one element per ID, in the same order. It is false for a key that is no imported
+	// author or was erased, and for a channel that is missing.
+	Recorded      []bool `protobuf:"varint,1,rep,packed,name=recorded,proto3" json:"recorded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportSlackIDsResponse) Reset() {
+	*x = ImportSlackIDsResponse{}
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportSlackIDsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportSlackIDsResponse) ProtoMessage() {}
+
+func (x *ImportSlackIDsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportSlackIDsResponse.ProtoReflect.Descriptor instead.
+func (*ImportSlackIDsResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ImportSlackIDsResponse) GetRecorded() []bool {
+	if x != nil {
+		return x.Recorded
+	}
+	return nil
+}
+
 // ImportEventsRequest is a batch of events in any order.
 type ImportEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -490,7 +665,7 @@ type ImportEventsRequest struct {
 
 func (x *ImportEventsRequest) Reset() {
 	*x = ImportEventsRequest{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[7]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -502,7 +677,7 @@ func (x *ImportEventsRequest) String() string {
 func (*ImportEventsRequest) ProtoMessage() {}
 
 func (x *ImportEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[7]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -515,7 +690,7 @@ func (x *ImportEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportEventsRequest.ProtoReflect.Descriptor instead.
 func (*ImportEventsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{7}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ImportEventsRequest) GetCommunity() int64 {
@@ -585,7 +760,7 @@ type ImportEventsResponse struct {
 
 func (x *ImportEventsResponse) Reset() {
 	*x = ImportEventsResponse{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[8]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -597,7 +772,7 @@ func (x *ImportEventsResponse) String() string {
 func (*ImportEventsResponse) ProtoMessage() {}
 
 func (x *ImportEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[8]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -610,7 +785,7 @@ func (x *ImportEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportEventsResponse.ProtoReflect.Descriptor instead.
 func (*ImportEventsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{8}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ImportEventsResponse) GetResults() []*ImportResult {
@@ -633,7 +808,7 @@ type ImportResult struct {
 
 func (x *ImportResult) Reset() {
 	*x = ImportResult{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[9]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -645,7 +820,7 @@ func (x *ImportResult) String() string {
 func (*ImportResult) ProtoMessage() {}
 
 func (x *ImportResult) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[9]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -658,7 +833,7 @@ func (x *ImportResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportResult.ProtoReflect.Descriptor instead.
 func (*ImportResult) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{9}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ImportResult) GetOutcome() ImportOutcome {
@@ -692,7 +867,7 @@ type ExportEventsRequest struct {
 
 func (x *ExportEventsRequest) Reset() {
 	*x = ExportEventsRequest{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[10]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -704,7 +879,7 @@ func (x *ExportEventsRequest) String() string {
 func (*ExportEventsRequest) ProtoMessage() {}
 
 func (x *ExportEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[10]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -717,7 +892,7 @@ func (x *ExportEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportEventsRequest.ProtoReflect.Descriptor instead.
 func (*ExportEventsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{10}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExportEventsRequest) GetCommunity() int64 {
@@ -759,7 +934,7 @@ type ExportEventsResponse struct {
 
 func (x *ExportEventsResponse) Reset() {
 	*x = ExportEventsResponse{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[11]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -771,7 +946,7 @@ func (x *ExportEventsResponse) String() string {
 func (*ExportEventsResponse) ProtoMessage() {}
 
 func (x *ExportEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[11]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -784,7 +959,7 @@ func (x *ExportEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportEventsResponse.ProtoReflect.Descriptor instead.
 func (*ExportEventsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{11}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExportEventsResponse) GetEvents() []*ExportedEvent {
@@ -811,7 +986,7 @@ type ExportedEvent struct {
 
 func (x *ExportedEvent) Reset() {
 	*x = ExportedEvent{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[12]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -823,7 +998,7 @@ func (x *ExportedEvent) String() string {
 func (*ExportedEvent) ProtoMessage() {}
 
 func (x *ExportedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[12]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -836,7 +1011,7 @@ func (x *ExportedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportedEvent.ProtoReflect.Descriptor instead.
 func (*ExportedEvent) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{12}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ExportedEvent) GetCreatedAt() int64 {
@@ -878,7 +1053,7 @@ type ExportStateRequest struct {
 
 func (x *ExportStateRequest) Reset() {
 	*x = ExportStateRequest{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[13]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -890,7 +1065,7 @@ func (x *ExportStateRequest) String() string {
 func (*ExportStateRequest) ProtoMessage() {}
 
 func (x *ExportStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[13]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -903,7 +1078,7 @@ func (x *ExportStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportStateRequest.ProtoReflect.Descriptor instead.
 func (*ExportStateRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{13}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ExportStateRequest) GetCommunity() int64 {
@@ -926,7 +1101,7 @@ type ExportStateResponse struct {
 
 func (x *ExportStateResponse) Reset() {
 	*x = ExportStateResponse{}
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[14]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -938,7 +1113,7 @@ func (x *ExportStateResponse) String() string {
 func (*ExportStateResponse) ProtoMessage() {}
 
 func (x *ExportStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_import_proto_msgTypes[14]
+	mi := &file_apiary_ingest_v1_import_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -951,7 +1126,7 @@ func (x *ExportStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportStateResponse.ProtoReflect.Descriptor instead.
 func (*ExportStateResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{14}
+	return file_apiary_ingest_v1_import_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ExportStateResponse) GetRaw() []byte {
@@ -992,7 +1167,18 @@ const file_apiary_ingest_v1_import_proto_rawDesc = "" +
 	"\x05email\x18\x02 \x01(\tR\x05email\"G\n" +
 	"\x15ImportAuthorsResponse\x12\x14\n" +
 	"\x05added\x18\x01 \x01(\x03R\x05added\x12\x18\n" +
-	"\aclaimed\x18\x02 \x01(\x03R\aclaimed\"\x80\x02\n" +
+	"\aclaimed\x18\x02 \x01(\x03R\aclaimed\"\x81\x01\n" +
+	"\x15ImportSlackIDsRequest\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12+\n" +
+	"\x03ids\x18\x02 \x03(\v2\x19.apiary.ingest.v1.SlackIDR\x03ids\x12\x1d\n" +
+	"\n" +
+	"source_key\x18\x03 \x01(\fR\tsourceKey\"K\n" +
+	"\aSlackID\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
+	"\x06author\x18\x02 \x01(\fR\x06author\x12\x18\n" +
+	"\achannel\x18\x03 \x01(\tR\achannel\"4\n" +
+	"\x16ImportSlackIDsResponse\x12\x1a\n" +
+	"\brecorded\x18\x01 \x03(\bR\brecorded\"\x80\x02\n" +
 	"\x13ImportEventsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\fR\x06events\x12\x1f\n" +
@@ -1033,12 +1219,13 @@ const file_apiary_ingest_v1_import_proto_rawDesc = "" +
 	"\x18IMPORT_OUTCOME_DUPLICATE\x10\x02\x12\x1b\n" +
 	"\x17IMPORT_OUTCOME_OBSOLETE\x10\x03\x12\x1b\n" +
 	"\x17IMPORT_OUTCOME_DEFERRED\x10\x04\x12\x1b\n" +
-	"\x17IMPORT_OUTCOME_REJECTED\x10\x052\xc8\x04\n" +
+	"\x17IMPORT_OUTCOME_REJECTED\x10\x052\xad\x05\n" +
 	"\rImportService\x12`\n" +
 	"\rFindCommunity\x12&.apiary.ingest.v1.FindCommunityRequest\x1a'.apiary.ingest.v1.FindCommunityResponse\x12W\n" +
 	"\n" +
 	"FindEvents\x12#.apiary.ingest.v1.FindEventsRequest\x1a$.apiary.ingest.v1.FindEventsResponse\x12`\n" +
-	"\rImportAuthors\x12&.apiary.ingest.v1.ImportAuthorsRequest\x1a'.apiary.ingest.v1.ImportAuthorsResponse\x12]\n" +
+	"\rImportAuthors\x12&.apiary.ingest.v1.ImportAuthorsRequest\x1a'.apiary.ingest.v1.ImportAuthorsResponse\x12c\n" +
+	"\x0eImportSlackIDs\x12'.apiary.ingest.v1.ImportSlackIDsRequest\x1a(.apiary.ingest.v1.ImportSlackIDsResponse\x12]\n" +
 	"\fImportEvents\x12%.apiary.ingest.v1.ImportEventsRequest\x1a&.apiary.ingest.v1.ImportEventsResponse\x12]\n" +
 	"\fExportEvents\x12%.apiary.ingest.v1.ExportEventsRequest\x1a&.apiary.ingest.v1.ExportEventsResponse\x12\\\n" +
 	"\vExportState\x12$.apiary.ingest.v1.ExportStateRequest\x1a%.apiary.ingest.v1.ExportStateResponse0\x01BDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
@@ -1056,47 +1243,53 @@ func file_apiary_ingest_v1_import_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_ingest_v1_import_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_ingest_v1_import_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_apiary_ingest_v1_import_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_apiary_ingest_v1_import_proto_goTypes = []any{
-	(ImportOutcome)(0),            // 0: apiary.ingest.v1.ImportOutcome
-	(*FindCommunityRequest)(nil),  // 1: apiary.ingest.v1.FindCommunityRequest
-	(*FindCommunityResponse)(nil), // 2: apiary.ingest.v1.FindCommunityResponse
-	(*FindEventsRequest)(nil),     // 3: apiary.ingest.v1.FindEventsRequest
-	(*FindEventsResponse)(nil),    // 4: apiary.ingest.v1.FindEventsResponse
-	(*ImportAuthorsRequest)(nil),  // 5: apiary.ingest.v1.ImportAuthorsRequest
-	(*ImportedAuthor)(nil),        // 6: apiary.ingest.v1.ImportedAuthor
-	(*ImportAuthorsResponse)(nil), // 7: apiary.ingest.v1.ImportAuthorsResponse
-	(*ImportEventsRequest)(nil),   // 8: apiary.ingest.v1.ImportEventsRequest
-	(*ImportEventsResponse)(nil),  // 9: apiary.ingest.v1.ImportEventsResponse
-	(*ImportResult)(nil),          // 10: apiary.ingest.v1.ImportResult
-	(*ExportEventsRequest)(nil),   // 11: apiary.ingest.v1.ExportEventsRequest
-	(*ExportEventsResponse)(nil),  // 12: apiary.ingest.v1.ExportEventsResponse
-	(*ExportedEvent)(nil),         // 13: apiary.ingest.v1.ExportedEvent
-	(*ExportStateRequest)(nil),    // 14: apiary.ingest.v1.ExportStateRequest
-	(*ExportStateResponse)(nil),   // 15: apiary.ingest.v1.ExportStateResponse
+	(ImportOutcome)(0),             // 0: apiary.ingest.v1.ImportOutcome
+	(*FindCommunityRequest)(nil),   // 1: apiary.ingest.v1.FindCommunityRequest
+	(*FindCommunityResponse)(nil),  // 2: apiary.ingest.v1.FindCommunityResponse
+	(*FindEventsRequest)(nil),      // 3: apiary.ingest.v1.FindEventsRequest
+	(*FindEventsResponse)(nil),     // 4: apiary.ingest.v1.FindEventsResponse
+	(*ImportAuthorsRequest)(nil),   // 5: apiary.ingest.v1.ImportAuthorsRequest
+	(*ImportedAuthor)(nil),         // 6: apiary.ingest.v1.ImportedAuthor
+	(*ImportAuthorsResponse)(nil),  // 7: apiary.ingest.v1.ImportAuthorsResponse
+	(*ImportSlackIDsRequest)(nil),  // 8: apiary.ingest.v1.ImportSlackIDsRequest
+	(*SlackID)(nil),                // 9: apiary.ingest.v1.SlackID
+	(*ImportSlackIDsResponse)(nil), // 10: apiary.ingest.v1.ImportSlackIDsResponse
+	(*ImportEventsRequest)(nil),    // 11: apiary.ingest.v1.ImportEventsRequest
+	(*ImportEventsResponse)(nil),   // 12: apiary.ingest.v1.ImportEventsResponse
+	(*ImportResult)(nil),           // 13: apiary.ingest.v1.ImportResult
+	(*ExportEventsRequest)(nil),    // 14: apiary.ingest.v1.ExportEventsRequest
+	(*ExportEventsResponse)(nil),   // 15: apiary.ingest.v1.ExportEventsResponse
+	(*ExportedEvent)(nil),          // 16: apiary.ingest.v1.ExportedEvent
+	(*ExportStateRequest)(nil),     // 17: apiary.ingest.v1.ExportStateRequest
+	(*ExportStateResponse)(nil),    // 18: apiary.ingest.v1.ExportStateResponse
 }
 var file_apiary_ingest_v1_import_proto_depIdxs = []int32{
 	6,  // 0: apiary.ingest.v1.ImportAuthorsRequest.authors:type_name -> apiary.ingest.v1.ImportedAuthor
-	10, // 1: apiary.ingest.v1.ImportEventsResponse.results:type_name -> apiary.ingest.v1.ImportResult
-	0,  // 2: apiary.ingest.v1.ImportResult.outcome:type_name -> apiary.ingest.v1.ImportOutcome
-	13, // 3: apiary.ingest.v1.ExportEventsResponse.events:type_name -> apiary.ingest.v1.ExportedEvent
-	1,  // 4: apiary.ingest.v1.ImportService.FindCommunity:input_type -> apiary.ingest.v1.FindCommunityRequest
-	3,  // 5: apiary.ingest.v1.ImportService.FindEvents:input_type -> apiary.ingest.v1.FindEventsRequest
-	5,  // 6: apiary.ingest.v1.ImportService.ImportAuthors:input_type -> apiary.ingest.v1.ImportAuthorsRequest
-	8,  // 7: apiary.ingest.v1.ImportService.ImportEvents:input_type -> apiary.ingest.v1.ImportEventsRequest
-	11, // 8: apiary.ingest.v1.ImportService.ExportEvents:input_type -> apiary.ingest.v1.ExportEventsRequest
-	14, // 9: apiary.ingest.v1.ImportService.ExportState:input_type -> apiary.ingest.v1.ExportStateRequest
-	2,  // 10: apiary.ingest.v1.ImportService.FindCommunity:output_type -> apiary.ingest.v1.FindCommunityResponse
-	4,  // 11: apiary.ingest.v1.ImportService.FindEvents:output_type -> apiary.ingest.v1.FindEventsResponse
-	7,  // 12: apiary.ingest.v1.ImportService.ImportAuthors:output_type -> apiary.ingest.v1.ImportAuthorsResponse
-	9,  // 13: apiary.ingest.v1.ImportService.ImportEvents:output_type -> apiary.ingest.v1.ImportEventsResponse
-	12, // 14: apiary.ingest.v1.ImportService.ExportEvents:output_type -> apiary.ingest.v1.ExportEventsResponse
-	15, // 15: apiary.ingest.v1.ImportService.ExportState:output_type -> apiary.ingest.v1.ExportStateResponse
-	10, // [10:16] is the sub-list for method output_type
-	4,  // [4:10] is the sub-list for method input_type
-	4,  // [4:4] is the sub-list for extension type_name
-	4,  // [4:4] is the sub-list for extension extendee
-	0,  // [0:4] is the sub-list for field type_name
+	9,  // 1: apiary.ingest.v1.ImportSlackIDsRequest.ids:type_name -> apiary.ingest.v1.SlackID
+	13, // 2: apiary.ingest.v1.ImportEventsResponse.results:type_name -> apiary.ingest.v1.ImportResult
+	0,  // 3: apiary.ingest.v1.ImportResult.outcome:type_name -> apiary.ingest.v1.ImportOutcome
+	16, // 4: apiary.ingest.v1.ExportEventsResponse.events:type_name -> apiary.ingest.v1.ExportedEvent
+	1,  // 5: apiary.ingest.v1.ImportService.FindCommunity:input_type -> apiary.ingest.v1.FindCommunityRequest
+	3,  // 6: apiary.ingest.v1.ImportService.FindEvents:input_type -> apiary.ingest.v1.FindEventsRequest
+	5,  // 7: apiary.ingest.v1.ImportService.ImportAuthors:input_type -> apiary.ingest.v1.ImportAuthorsRequest
+	8,  // 8: apiary.ingest.v1.ImportService.ImportSlackIDs:input_type -> apiary.ingest.v1.ImportSlackIDsRequest
+	11, // 9: apiary.ingest.v1.ImportService.ImportEvents:input_type -> apiary.ingest.v1.ImportEventsRequest
+	14, // 10: apiary.ingest.v1.ImportService.ExportEvents:input_type -> apiary.ingest.v1.ExportEventsRequest
+	17, // 11: apiary.ingest.v1.ImportService.ExportState:input_type -> apiary.ingest.v1.ExportStateRequest
+	2,  // 12: apiary.ingest.v1.ImportService.FindCommunity:output_type -> apiary.ingest.v1.FindCommunityResponse
+	4,  // 13: apiary.ingest.v1.ImportService.FindEvents:output_type -> apiary.ingest.v1.FindEventsResponse
+	7,  // 14: apiary.ingest.v1.ImportService.ImportAuthors:output_type -> apiary.ingest.v1.ImportAuthorsResponse
+	10, // 15: apiary.ingest.v1.ImportService.ImportSlackIDs:output_type -> apiary.ingest.v1.ImportSlackIDsResponse
+	12, // 16: apiary.ingest.v1.ImportService.ImportEvents:output_type -> apiary.ingest.v1.ImportEventsResponse
+	15, // 17: apiary.ingest.v1.ImportService.ExportEvents:output_type -> apiary.ingest.v1.ExportEventsResponse
+	18, // 18: apiary.ingest.v1.ImportService.ExportState:output_type -> apiary.ingest.v1.ExportStateResponse
+	12, // [12:19] is the sub-list for method output_type
+	5,  // [5:12] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_apiary_ingest_v1_import_proto_init() }
@@ -1110,7 +1303,7 @@ func file_apiary_ingest_v1_import_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_import_proto_rawDesc), len(file_apiary_ingest_v1_import_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,12 +19,13 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	ImportService_FindCommunity_FullMethodName = "/apiary.ingest.v1.ImportService/FindCommunity"
-	ImportService_FindEvents_FullMethodName    = "/apiary.ingest.v1.ImportService/FindEvents"
-	ImportService_ImportAuthors_FullMethodName = "/apiary.ingest.v1.ImportService/ImportAuthors"
-	ImportService_ImportEvents_FullMethodName  = "/apiary.ingest.v1.ImportService/ImportEvents"
-	ImportService_ExportEvents_FullMethodName  = "/apiary.ingest.v1.ImportService/ExportEvents"
-	ImportService_ExportState_FullMethodName   = "/apiary.ingest.v1.ImportService/ExportState"
+	ImportService_FindCommunity_FullMethodName  = "/apiary.ingest.v1.ImportService/FindCommunity"
+	ImportService_FindEvents_FullMethodName     = "/apiary.ingest.v1.ImportService/FindEvents"
+	ImportService_ImportAuthors_FullMethodName  = "/apiary.ingest.v1.ImportService/ImportAuthors"
+	ImportService_ImportSlackIDs_FullMethodName = "/apiary.ingest.v1.ImportService/ImportSlackIDs"
+	ImportService_ImportEvents_FullMethodName   = "/apiary.ingest.v1.ImportService/ImportEvents"
+	ImportService_ExportEvents_FullMethodName   = "/apiary.ingest.v1.ImportService/ExportEvents"
+	ImportService_ExportState_FullMethodName    = "/apiary.ingest.v1.ImportService/ExportState"
 )
 
 // ImportServiceClient is the client API for ImportService service.
@@ -41,6 +42,8 @@ type ImportServiceClient interface {
 	// ImportAuthors registers the keys that stand for authors from another system. They can never
 	// authenticate, and a person can claim them. It returns INVALID if one of them is a member.
 	ImportAuthors(ctx context.Context, in *ImportAuthorsRequest, opts ...grpc.CallOption) (*ImportAuthorsResponse, error)
+	// ImportSlackIDs records Slack's IDs of imported authors and channels. It creates neither.
+	ImportSlackIDs(ctx context.Context, in *ImportSlackIDsRequest, opts ...grpc.CallOption) (*ImportSlackIDsResponse, error)
 	// ImportEvents verifies and stores events, without live delivery or workflow triggers.
 	ImportEvents(ctx context.Context, in *ImportEventsRequest, opts ...grpc.CallOption) (*ImportEventsResponse, error)
 	// ExportEvents returns a page of events, oldest first. It omits relay-signed state.
@@ -81,6 +84,16 @@ func (c *importServiceClient) ImportAuthors(ctx context.Context, in *ImportAutho
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ImportAuthorsResponse)
 	err := c.cc.Invoke(ctx, ImportService_ImportAuthors_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *importServiceClient) ImportSlackIDs(ctx context.Context, in *ImportSlackIDsRequest, opts ...grpc.CallOption) (*ImportSlackIDsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ImportSlackIDsResponse)
+	err := c.cc.Invoke(ctx, ImportService_ImportSlackIDs_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -140,6 +153,8 @@ type ImportServiceServer interface {
 	// ImportAuthors registers the keys that stand for authors from another system. They can never
 	// authenticate, and a person can claim them. It returns INVALID if one of them is a member.
 	ImportAuthors(context.Context, *ImportAuthorsRequest) (*ImportAuthorsResponse, error)
+	// ImportSlackIDs records Slack's IDs of imported authors and channels. It creates neither.
+	ImportSlackIDs(context.Context, *ImportSlackIDsRequest) (*ImportSlackIDsResponse, error)
 	// ImportEvents verifies and stores events, without live delivery or workflow triggers.
 	ImportEvents(context.Context, *ImportEventsRequest) (*ImportEventsResponse, error)
 	// ExportEvents returns a page of events, oldest first. It omits relay-signed state.
@@ -164,6 +179,9 @@ func (UnimplementedImportServiceServer) FindEvents(context.Context, *FindEventsR
 }
 func (UnimplementedImportServiceServer) ImportAuthors(context.Context, *ImportAuthorsRequest) (*ImportAuthorsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportAuthors not implemented")
+}
+func (UnimplementedImportServiceServer) ImportSlackIDs(context.Context, *ImportSlackIDsRequest) (*ImportSlackIDsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ImportSlackIDs not implemented")
 }
 func (UnimplementedImportServiceServer) ImportEvents(context.Context, *ImportEventsRequest) (*ImportEventsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportEvents not implemented")
@@ -249,6 +267,24 @@ func _ImportService_ImportAuthors_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ImportService_ImportSlackIDs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ImportSlackIDsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ImportServiceServer).ImportSlackIDs(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ImportService_ImportSlackIDs_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ImportServiceServer).ImportSlackIDs(ctx, req.(*ImportSlackIDsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ImportService_ImportEvents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ImportEventsRequest)
 	if err := dec(in); err != nil {
@@ -314,6 +350,10 @@ var ImportService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ImportAuthors",
 			Handler:    _ImportService_ImportAuthors_Handler,
+		},
+		{
+			MethodName: "ImportSlackIDs",
+			Handler:    _ImportService_ImportSlackIDs_Handler,
 		},
 		{
 			MethodName: "ImportEvents",

@@ -291,7 +291,8 @@ type ResolveMentionsRequest struct {
 	OnBehalfOf []byte `protobuf:"bytes,3,opt,name=on_behalf_of,json=onBehalfOf,proto3" json:"on_behalf_of,omitempty"`
 	// text is Markdown.
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
-	// skip_agents leaves out the agents that the text names.
+	// skip_agents is set for a webhook's text. It leaves out the agents that the text names, and asks
+	// for problem and notifies.
 	SkipAgents    bool `protobuf:"varint,5,opt,name=skip_agents,json=skipAgents,proto3" json:"skip_agents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -368,7 +369,12 @@ type ResolveMentionsResponse struct {
 	// tags are the p, G and mention tags to add to the message.
 	Tags []*OverlayTag `protobuf:"bytes,1,rep,name=tags,proto3" json:"tags,omitempty"`
 	// missed has up to five mentions that reach nobody, such as "@scout".
-	Missed        []string `protobuf:"bytes,2,rep,name=missed,proto3" json:"missed,omitempty"`
+	Missed []string `protobuf:"bytes,2,rep,name=missed,proto3" json:"missed,omitempty"`
+	// problem is set if a mention reaches nobody. Unlike missed, it says nothing about who is in a
+	// private channel.
+	Problem string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	// notifies is set if the text counts toward a limit on mentions, with the same discretion.
+	Notifies      bool `protobuf:"varint,4,opt,name=notifies,proto3" json:"notifies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -417,6 +423,130 @@ func (x *ResolveMentionsResponse) GetMissed() []string {
 	return nil
 }
 
+func (x *ResolveMentionsResponse) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *ResolveMentionsResponse) GetNotifies() bool {
+	if x != nil {
+		return x.Notifies
+	}
+	return false
+}
+
+// TranslateSlackIDsRequest lists the IDs in one message.
+type TranslateSlackIDsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the community's internal ID.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// on_behalf_of is the 32-byte key of the user whose permissions apply.
+	OnBehalfOf []byte `protobuf:"bytes,2,opt,name=on_behalf_of,json=onBehalfOf,proto3" json:"on_behalf_of,omitempty"`
+	// ids has at most 100 elements.
+	Ids           []string `protobuf:"bytes,3,rep,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TranslateSlackIDsRequest) Reset() {
+	*x = TranslateSlackIDsRequest{}
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TranslateSlackIDsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TranslateSlackIDsRequest) ProtoMessage() {}
+
+func (x *TranslateSlackIDsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TranslateSlackIDsRequest.ProtoReflect.Descriptor instead.
+func (*TranslateSlackIDsRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *TranslateSlackIDsRequest) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *TranslateSlackIDsRequest) GetOnBehalfOf() []byte {
+	if x != nil {
+		return x.OnBehalfOf
+	}
+	return nil
+}
+
+func (x *TranslateSlackIDsRequest) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+// TranslateSlackIDsResponse omits the IDs that are unknown.
+type TranslateSlackIDsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// known maps an ID to a person's public key in hex, a group's handle or a channel's name.
+	Known         map[string]string `protobuf:"bytes,1,rep,name=known,proto3" json:"known,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TranslateSlackIDsResponse) Reset() {
+	*x = TranslateSlackIDsResponse{}
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TranslateSlackIDsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TranslateSlackIDsResponse) ProtoMessage() {}
+
+func (x *TranslateSlackIDsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TranslateSlackIDsResponse.ProtoReflect.Descriptor instead.
+func (*TranslateSlackIDsResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *TranslateSlackIDsResponse) GetKnown() map[string]string {
+	if x != nil {
+		return x.Known
+	}
+	return nil
+}
+
 // PublishRepositoryStateRequest identifies a repository.
 type PublishRepositoryStateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -430,7 +560,7 @@ type PublishRepositoryStateRequest struct {
 
 func (x *PublishRepositoryStateRequest) Reset() {
 	*x = PublishRepositoryStateRequest{}
-	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[6]
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -442,7 +572,7 @@ func (x *PublishRepositoryStateRequest) String() string {
 func (*PublishRepositoryStateRequest) ProtoMessage() {}
 
 func (x *PublishRepositoryStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[6]
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -455,7 +585,7 @@ func (x *PublishRepositoryStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRepositoryStateRequest.ProtoReflect.Descriptor instead.
 func (*PublishRepositoryStateRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{6}
+	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PublishRepositoryStateRequest) GetCommunity() int64 {
@@ -481,7 +611,7 @@ type PublishRepositoryStateResponse struct {
 
 func (x *PublishRepositoryStateResponse) Reset() {
 	*x = PublishRepositoryStateResponse{}
-	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[7]
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -493,7 +623,7 @@ func (x *PublishRepositoryStateResponse) String() string {
 func (*PublishRepositoryStateResponse) ProtoMessage() {}
 
 func (x *PublishRepositoryStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[7]
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -506,7 +636,7 @@ func (x *PublishRepositoryStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRepositoryStateResponse.ProtoReflect.Descriptor instead.
 func (*PublishRepositoryStateResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{7}
+	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{9}
 }
 
 var File_apiary_ingest_v1_relay_proto protoreflect.FileDescriptor
@@ -540,17 +670,31 @@ const file_apiary_ingest_v1_relay_proto_rawDesc = "" +
 	"onBehalfOf\x12\x12\n" +
 	"\x04text\x18\x04 \x01(\tR\x04text\x12\x1f\n" +
 	"\vskip_agents\x18\x05 \x01(\bR\n" +
-	"skipAgents\"c\n" +
+	"skipAgents\"\x99\x01\n" +
 	"\x17ResolveMentionsResponse\x120\n" +
 	"\x04tags\x18\x01 \x03(\v2\x1c.apiary.ingest.v1.OverlayTagR\x04tags\x12\x16\n" +
-	"\x06missed\x18\x02 \x03(\tR\x06missed\"Q\n" +
+	"\x06missed\x18\x02 \x03(\tR\x06missed\x12\x18\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\x12\x1a\n" +
+	"\bnotifies\x18\x04 \x01(\bR\bnotifies\"l\n" +
+	"\x18TranslateSlackIDsRequest\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12 \n" +
+	"\fon_behalf_of\x18\x02 \x01(\fR\n" +
+	"onBehalfOf\x12\x10\n" +
+	"\x03ids\x18\x03 \x03(\tR\x03ids\"\xa3\x01\n" +
+	"\x19TranslateSlackIDsResponse\x12L\n" +
+	"\x05known\x18\x01 \x03(\v26.apiary.ingest.v1.TranslateSlackIDsResponse.KnownEntryR\x05known\x1a8\n" +
+	"\n" +
+	"KnownEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Q\n" +
 	"\x1dPublishRepositoryStateRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\" \n" +
-	"\x1ePublishRepositoryStateResponse2\xd8\x02\n" +
+	"\x1ePublishRepositoryStateResponse2\xc6\x03\n" +
 	"\fRelayService\x12c\n" +
 	"\x0ePublishAsRelay\x12'.apiary.ingest.v1.PublishAsRelayRequest\x1a(.apiary.ingest.v1.PublishAsRelayResponse\x12f\n" +
-	"\x0fResolveMentions\x12(.apiary.ingest.v1.ResolveMentionsRequest\x1a).apiary.ingest.v1.ResolveMentionsResponse\x12{\n" +
+	"\x0fResolveMentions\x12(.apiary.ingest.v1.ResolveMentionsRequest\x1a).apiary.ingest.v1.ResolveMentionsResponse\x12l\n" +
+	"\x11TranslateSlackIDs\x12*.apiary.ingest.v1.TranslateSlackIDsRequest\x1a+.apiary.ingest.v1.TranslateSlackIDsResponse\x12{\n" +
 	"\x16PublishRepositoryState\x12/.apiary.ingest.v1.PublishRepositoryStateRequest\x1a0.apiary.ingest.v1.PublishRepositoryStateResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
 
 var (
@@ -565,7 +709,7 @@ func file_apiary_ingest_v1_relay_proto_rawDescGZIP() []byte {
 	return file_apiary_ingest_v1_relay_proto_rawDescData
 }
 
-var file_apiary_ingest_v1_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_apiary_ingest_v1_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_apiary_ingest_v1_relay_proto_goTypes = []any{
 	(*PublishAsRelayRequest)(nil),          // 0: apiary.ingest.v1.PublishAsRelayRequest
 	(*RelayDraft)(nil),                     // 1: apiary.ingest.v1.RelayDraft
@@ -573,28 +717,34 @@ var file_apiary_ingest_v1_relay_proto_goTypes = []any{
 	(*RelayResult)(nil),                    // 3: apiary.ingest.v1.RelayResult
 	(*ResolveMentionsRequest)(nil),         // 4: apiary.ingest.v1.ResolveMentionsRequest
 	(*ResolveMentionsResponse)(nil),        // 5: apiary.ingest.v1.ResolveMentionsResponse
-	(*PublishRepositoryStateRequest)(nil),  // 6: apiary.ingest.v1.PublishRepositoryStateRequest
-	(*PublishRepositoryStateResponse)(nil), // 7: apiary.ingest.v1.PublishRepositoryStateResponse
-	(*OverlayTag)(nil),                     // 8: apiary.ingest.v1.OverlayTag
-	(v1.Reason)(0),                         // 9: apiary.common.v1.Reason
+	(*TranslateSlackIDsRequest)(nil),       // 6: apiary.ingest.v1.TranslateSlackIDsRequest
+	(*TranslateSlackIDsResponse)(nil),      // 7: apiary.ingest.v1.TranslateSlackIDsResponse
+	(*PublishRepositoryStateRequest)(nil),  // 8: apiary.ingest.v1.PublishRepositoryStateRequest
+	(*PublishRepositoryStateResponse)(nil), // 9: apiary.ingest.v1.PublishRepositoryStateResponse
+	nil,                                    // 10: apiary.ingest.v1.TranslateSlackIDsResponse.KnownEntry
+	(*OverlayTag)(nil),                     // 11: apiary.ingest.v1.OverlayTag
+	(v1.Reason)(0),                         // 12: apiary.common.v1.Reason
 }
 var file_apiary_ingest_v1_relay_proto_depIdxs = []int32{
-	1, // 0: apiary.ingest.v1.PublishAsRelayRequest.drafts:type_name -> apiary.ingest.v1.RelayDraft
-	8, // 1: apiary.ingest.v1.RelayDraft.tags:type_name -> apiary.ingest.v1.OverlayTag
-	3, // 2: apiary.ingest.v1.PublishAsRelayResponse.results:type_name -> apiary.ingest.v1.RelayResult
-	9, // 3: apiary.ingest.v1.RelayResult.reason:type_name -> apiary.common.v1.Reason
-	8, // 4: apiary.ingest.v1.ResolveMentionsResponse.tags:type_name -> apiary.ingest.v1.OverlayTag
-	0, // 5: apiary.ingest.v1.RelayService.PublishAsRelay:input_type -> apiary.ingest.v1.PublishAsRelayRequest
-	4, // 6: apiary.ingest.v1.RelayService.ResolveMentions:input_type -> apiary.ingest.v1.ResolveMentionsRequest
-	6, // 7: apiary.ingest.v1.RelayService.PublishRepositoryState:input_type -> apiary.ingest.v1.PublishRepositoryStateRequest
-	2, // 8: apiary.ingest.v1.RelayService.PublishAsRelay:output_type -> apiary.ingest.v1.PublishAsRelayResponse
-	5, // 9: apiary.ingest.v1.RelayService.ResolveMentions:output_type -> apiary.ingest.v1.ResolveMentionsResponse
-	7, // 10: apiary.ingest.v1.RelayService.PublishRepositoryState:output_type -> apiary.ingest.v1.PublishRepositoryStateResponse
-	8, // [8:11] is the sub-list for method output_type
-	5, // [5:8] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	1,  // 0: apiary.ingest.v1.PublishAsRelayRequest.drafts:type_name -> apiary.ingest.v1.RelayDraft
+	11, // 1: apiary.ingest.v1.RelayDraft.tags:type_name -> apiary.ingest.v1.OverlayTag
+	3,  // 2: apiary.ingest.v1.PublishAsRelayResponse.results:type_name -> apiary.ingest.v1.RelayResult
+	12, // 3: apiary.ingest.v1.RelayResult.reason:type_name -> apiary.common.v1.Reason
+	11, // 4: apiary.ingest.v1.ResolveMentionsResponse.tags:type_name -> apiary.ingest.v1.OverlayTag
+	10, // 5: apiary.ingest.v1.TranslateSlackIDsResponse.known:type_name -> apiary.ingest.v1.TranslateSlackIDsResponse.KnownEntry
+	0,  // 6: apiary.ingest.v1.RelayService.PublishAsRelay:input_type -> apiary.ingest.v1.PublishAsRelayRequest
+	4,  // 7: apiary.ingest.v1.RelayService.ResolveMentions:input_type -> apiary.ingest.v1.ResolveMentionsRequest
+	6,  // 8: apiary.ingest.v1.RelayService.TranslateSlackIDs:input_type -> apiary.ingest.v1.TranslateSlackIDsRequest
+	8,  // 9: apiary.ingest.v1.RelayService.PublishRepositoryState:input_type -> apiary.ingest.v1.PublishRepositoryStateRequest
+	2,  // 10: apiary.ingest.v1.RelayService.PublishAsRelay:output_type -> apiary.ingest.v1.PublishAsRelayResponse
+	5,  // 11: apiary.ingest.v1.RelayService.ResolveMentions:output_type -> apiary.ingest.v1.ResolveMentionsResponse
+	7,  // 12: apiary.ingest.v1.RelayService.TranslateSlackIDs:output_type -> apiary.ingest.v1.TranslateSlackIDsResponse
+	9,  // 13: apiary.ingest.v1.RelayService.PublishRepositoryState:output_type -> apiary.ingest.v1.PublishRepositoryStateResponse
+	10, // [10:14] is the sub-list for method output_type
+	6,  // [6:10] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_apiary_ingest_v1_relay_proto_init() }
@@ -609,7 +759,7 @@ func file_apiary_ingest_v1_relay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_relay_proto_rawDesc), len(file_apiary_ingest_v1_relay_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,6 +21,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	RelayService_PublishAsRelay_FullMethodName         = "/apiary.ingest.v1.RelayService/PublishAsRelay"
 	RelayService_ResolveMentions_FullMethodName        = "/apiary.ingest.v1.RelayService/ResolveMentions"
+	RelayService_TranslateSlackIDs_FullMethodName      = "/apiary.ingest.v1.RelayService/TranslateSlackIDs"
 	RelayService_PublishRepositoryState_FullMethodName = "/apiary.ingest.v1.RelayService/PublishRepositoryState"
 )
 
@@ -37,6 +38,8 @@ type RelayServiceClient interface {
 	// ResolveMentions finds whom the text of a message would mention. The caller stores the result before
 	// it publishes the message, so that a rename between two attempts cannot change the event's ID.
 	ResolveMentions(ctx context.Context, in *ResolveMentionsRequest, opts ...grpc.CallOption) (*ResolveMentionsResponse, error)
+	// TranslateSlackIDs finds the people, groups and open channels that have the given IDs in Slack.
+	TranslateSlackIDs(ctx context.Context, in *TranslateSlackIDsRequest, opts ...grpc.CallOption) (*TranslateSlackIDsResponse, error)
 	// PublishRepositoryState publishes a hosted Git repository's refs as kind 30618, unless that event
 	// is up to date.
 	PublishRepositoryState(ctx context.Context, in *PublishRepositoryStateRequest, opts ...grpc.CallOption) (*PublishRepositoryStateResponse, error)
@@ -70,6 +73,16 @@ func (c *relayServiceClient) ResolveMentions(ctx context.Context, in *ResolveMen
 	return out, nil
 }
 
+func (c *relayServiceClient) TranslateSlackIDs(ctx context.Context, in *TranslateSlackIDsRequest, opts ...grpc.CallOption) (*TranslateSlackIDsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(TranslateSlackIDsResponse)
+	err := c.cc.Invoke(ctx, RelayService_TranslateSlackIDs_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *relayServiceClient) PublishRepositoryState(ctx context.Context, in *PublishRepositoryStateRequest, opts ...grpc.CallOption) (*PublishRepositoryStateResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(PublishRepositoryStateResponse)
@@ -93,6 +106,8 @@ type RelayServiceServer interface {
 	// ResolveMentions finds whom the text of a message would mention. The caller stores the result before
 	// it publishes the message, so that a rename between two attempts cannot change the event's ID.
 	ResolveMentions(context.Context, *ResolveMentionsRequest) (*ResolveMentionsResponse, error)
+	// TranslateSlackIDs finds the people, groups and open channels that have the given IDs in Slack.
+	TranslateSlackIDs(context.Context, *TranslateSlackIDsRequest) (*TranslateSlackIDsResponse, error)
 	// PublishRepositoryState publishes a hosted Git repository's refs as kind 30618, unless that event
 	// is up to date.
 	PublishRepositoryState(context.Context, *PublishRepositoryStateRequest) (*PublishRepositoryStateResponse, error)
@@ -111,6 +126,9 @@ func (UnimplementedRelayServiceServer) PublishAsRelay(context.Context, *PublishA
 }
 func (UnimplementedRelayServiceServer) ResolveMentions(context.Context, *ResolveMentionsRequest) (*ResolveMentionsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ResolveMentions not implemented")
+}
+func (UnimplementedRelayServiceServer) TranslateSlackIDs(context.Context, *TranslateSlackIDsRequest) (*TranslateSlackIDsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method TranslateSlackIDs not implemented")
 }
 func (UnimplementedRelayServiceServer) PublishRepositoryState(context.Context, *PublishRepositoryStateRequest) (*PublishRepositoryStateResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PublishRepositoryState not implemented")
@@ -172,6 +190,24 @@ func _RelayService_ResolveMentions_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RelayService_TranslateSlackIDs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(TranslateSlackIDsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RelayServiceServer).TranslateSlackIDs(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RelayService_TranslateSlackIDs_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RelayServiceServer).TranslateSlackIDs(ctx, req.(*TranslateSlackIDsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _RelayService_PublishRepositoryState_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(PublishRepositoryStateRequest)
 	if err := dec(in); err != nil {
@@ -204,6 +240,10 @@ var RelayService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ResolveMentions",
 			Handler:    _RelayService_ResolveMentions_Handler,
+		},
+		{
+			MethodName: "TranslateSlackIDs",
+			Handler:    _RelayService_TranslateSlackIDs_Handler,
 		},
 		{
 			MethodName: "PublishRepositoryState",

@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
 	"uuid"
@@ -14,7 +15,7 @@ import (
 // Bot are the subcommands of "apiary bot".
 type Bot struct {
 	Create botCreateCmd `cmd:"" help:"Create a bot and print its public key."`
-	List   botListCmd   `cmd:"" help:"List the community's bots."`
+	List   botListCmd   `cmd:"" help:"List the community's bots. Owners and admins also see their channels."`
 	Add    botAddCmd    `cmd:"" help:"Add a bot to a channel. Every token of the bot can then post there, and none can read."`
 	Delete botDeleteCmd `cmd:"" help:"Delete a bot and its tokens. Its messages remain, and its webhooks and workflows stop."`
 	Token  botTokenCmd  `cmd:"" help:"Manage a bot's tokens."`
@@ -71,8 +72,15 @@ func (c *botListCmd) Run(ctx context.Context, env command.Env) error {
 		if err != nil {
 			return err
 		}
-		return command.List(env, list.Bots, []any{"NAME", "PUBLIC KEY"}, func(b api.Bot) []any {
-			return []any{b.Name, b.PubKey}
+		return command.List(env, list.Bots, []any{"NAME", "PUBLIC KEY", "CHANNELS"}, func(b api.Bot) []any {
+			var channels []string
+			for _, ch := range b.Channels {
+				channels = append(channels, "#"+ch.Name)
+			}
+			if b.HiddenChannels > 0 {
+				channels = append(channels, fmt.Sprintf("%d private", b.HiddenChannels))
+			}
+			return []any{b.Name, b.PubKey, strings.Join(channels, ", ")}
 		})
 	})
 }
@@ -107,7 +115,7 @@ func (c *botDeleteCmd) Run(ctx context.Context, env command.Env) error {
 type botTokenCreateCmd struct {
 	botArg  `embed:""`
 	Name    string            `arg:"" help:"Purpose of the token."`
-	Scope   []string          `help:"Scopes to grant besides posting: channels:write or users:lookup." env:"-"`
+	Scope   []string          `help:"Scopes to grant besides posting in the bot's channels: chat:write.public, channels:write or users:lookup." env:"-"`
 	Expires *command.Duration `help:"Lifetime of the token. By default, it does not expire." env:"-"`
 }
 
@@ -136,7 +144,7 @@ type botTokenListCmd struct {
 
 func (c *botTokenListCmd) Run(ctx context.Context, env command.Env) error {
 	return c.withBot(ctx, env, "list tokens", func(_ context.Context, _ *sdk.Client, bot api.Bot) error {
-		header := []any{"ID", "NAME", "SCOPES", "STATE", "EXPIRES", "LAST USED"}
+		header := []any{"ID", "NAME", "SCOPES", "STATE", "EXPIRES", "LAST USED", "LAST PROBLEM"}
 		return command.List(env, bot.Tokens, header, func(t api.BotToken) []any {
 			state := "active"
 			switch {
@@ -145,7 +153,13 @@ func (c *botTokenListCmd) Run(ctx context.Context, env command.Env) error {
 			case t.IssuerLeft:
 				state = "issuer left"
 			}
-			return []any{t.ID, t.Name, strings.Join(t.Scopes, ","), state, tokenTime(t.ExpiresAt), tokenTime(t.LastUsedAt)}
+			problem := ""
+			if t.LastProblem != "" {
+				problem = tokenTime(t.LastProblemAt) + " " + t.LastProblem
+			}
+			return []any{
+				t.ID, t.Name, strings.Join(t.Scopes, ","), state, tokenTime(t.ExpiresAt), tokenTime(t.LastUsedAt), problem,
+			}
 		})
 	})
 }

@@ -15,6 +15,7 @@ type Group struct {
 	Show   groupShowCmd   `cmd:"" help:"Print a group's members and linked channels."`
 	Create groupCreateCmd `cmd:"" help:"Create a group."`
 	Rename renameCmd      `cmd:"" help:"Change a group's name. Its handle remains."`
+	Slack  slackIDCmd     `cmd:"" name:"slack-id" help:"Give a group its ID from Slack, so that <!subteam^ID> in a bot's or webhook's message mentions it."`
 	Add    addCmd         `cmd:"" help:"Add members to a group and its linked channels."`
 	Remove groupRemoveCmd `cmd:"" help:"Remove members from a group and from the channels that it gave them."`
 	Link   linkCmd        `cmd:"" help:"Add a group's present and future members to a channel."`
@@ -76,6 +77,9 @@ func (c *groupShowCmd) Run(ctx context.Context, env command.Env) error {
 			return err
 		}
 		rows := [][]any{{"name:", g.Name}, {"source:", strings.TrimSpace(string(g.Source) + " " + g.Claim)}}
+		if g.SlackID != "" {
+			rows = append(rows, []any{"slack id:", g.SlackID})
+		}
 		label := command.ChannelLabels(ctx, env, relay, g.Channels)
 		for _, id := range g.Channels {
 			rows = append(rows, []any{"channel:", label(id)})
@@ -110,6 +114,15 @@ type renameCmd struct {
 
 func (c *renameCmd) Run(ctx context.Context, env command.Env) error {
 	return c.update(ctx, env, api.GroupUpdate{Name: c.Name})
+}
+
+type slackIDCmd struct {
+	groupArg `embed:""`
+	ID       string `arg:"" help:"Slack's ID of the user group, such as S0614TZR7. An empty string removes it."`
+}
+
+func (c *slackIDCmd) Run(ctx context.Context, env command.Env) error {
+	return c.update(ctx, env, api.GroupUpdate{SlackID: &c.ID})
 }
 
 type addCmd struct {

@@ -46,6 +46,8 @@ type Export struct {
 	Team string
 	// Messages is the number of entries in the conversations, including notices.
 	Messages int64
+	// Newest is the time of the newest message that can be imported, in Unix seconds.
+	Newest int64
 	// Files is the number of attachments that may have a copy.
 	Files int64
 	// Empty is the number of conversations that have no folder, which is usual for a range of dates.
@@ -155,6 +157,9 @@ func (x *Export) surveyConversation(ctx context.Context, c *conversation, progre
 			progress()
 			hasValid = hasValid || m.skipped == ""
 			hasInvalid = hasInvalid || m.ts == 0
+			if m.skipped == "" {
+				x.Newest = max(x.Newest, m.ts.unix())
+			}
 			if err := threads.add(m); err != nil {
 				return err
 			}

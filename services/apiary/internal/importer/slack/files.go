@@ -171,6 +171,9 @@ func (im *Import) eachUncopied(ctx context.Context, progress func(), visit func(
 				}
 				known, err := im.ledger.find(c, m.ts)
 				complete := int(known.Files) >= len(files) && !m.Has("edited") // an edit repeats the tags
+				if err == nil && known.ID.IsZero() {
+					complete, err = im.wasRemoved(c, m.ts)
+				}
 				for _, f := range files {
 					progress()
 					if _, statErr := os.Stat(im.recordPath(f)); statErr != nil && !complete && err == nil {

@@ -29,6 +29,8 @@ var storedBytes = int64(binary.Size(stored{}))
 type ledger struct {
 	file  *os.File
 	count int64
+	// channels holds the IDs of the channels that have any event.
+	channels map[string]bool
 }
 
 func sourceHash(conversationAndTS string) [16]byte {
@@ -37,35 +39,47 @@ func sourceHash(conversationAndTS string) [16]byte {
 }
 
 // Recall records the messages that earlier runs imported, in a temporary file that the caller owns.
-// scan must pass the JSON of the community's events, oldest first. Recall fails if the workspace was
-// imported with another seed, because everything would then be imported twice.
-func (im *Import) Recall(file *os.File, scan func(visit func(raw []byte) error) error) error {
+// It sets im.Until. It fails if the workspace was imported with another seed, because everything would
+// then be imported twice.
+func (im *Import) Recall(file *os.File, scan Scan) error {
 	ours := map[nostr.PubKey]bool{}
 	for id := range im.Export.authors {
 		ours[im.Key(id)] = true
 	}
-	im.ledger = ledger{file: file}
+	im.ledger = ledger{file: file, channels: map[string]bool{}}
 	w := bufio.NewWriter(file)
 	var foreign *nostr.Event
+	var foreignUntil int64
 	if err := scan(func(raw []byte) error {
 		ev, err := wire.DecodeEvent(raw, wire.Limits{})
-		if err != nil || ev.Kind != nostr.KindChat {
+		if err != nil {
 			return err
+		}
+		if h, ok := ev.Channel(); ok && !im.ledger.channels[h] {
+			im.ledger.channels[strings.Clone(h)] = true
+		}
+		if ev.Kind != nostr.KindChat {
+			return nil
 		}
 		team, source, _ := strings.Cut(sourceOf(ev), "/")
 		if !ours[ev.PubKey] { // anyone can write the tag
 			if team == im.Export.Team {
 				foreign = ev
+				foreignUntil = ev.CreatedAt
 			}
 			return nil
 		}
 		im.ledger.count++
+		if team == im.Export.Team {
+			im.Until = ev.CreatedAt
+		}
 		return binary.Write(w, binary.BigEndian,
 			stored{ev.CreatedAt, sourceHash(source), ev.ID, uint8(ev.Tags.Count("imeta"))})
 	}); err != nil {
 		return err
 	}
 	if foreign != nil && im.ledger.count == 0 {
+		im.Until = foreignUntil
 		return fmt.Errorf("%w, as event %s shows", ErrOtherSeed, foreign.ID)
 	}
 	return w.Flush()
@@ -90,8 +104,22 @@ func (l ledger) read(i int64) (s stored, err error) {
 	return s, err
 }
 
+// wasRemoved reports whether a message that the community lacks is one that an earlier run must have imported. The
+// relay's record of a deletion would not do, because a message's event ID can differ from run to run.
+func (im *Import) wasRemoved(c *conversation, ts timestamp) (bool, error) {
+	if ts.unix() >= im.Until || !im.ledger.channels[im.channelID(c)] {
+		return false, nil
+	}
+	standIn, err := im.ledger.search(ts, c.id+"/"+ts.String()+"/"+missingSuffix)
+	return standIn.ID.IsZero(), err
+}
+
 // find returns a message's record, or the zero value.
 func (l ledger) find(c *conversation, ts timestamp) (stored, error) {
+	return l.search(ts, c.id+"/"+ts.String())
+}
+
+func (l ledger) search(ts timestamp, conversationAndTS string) (stored, error) {
 	if l.count == 0 {
 		return stored{}, nil
 	}
@@ -108,7 +136,7 @@ func (l ledger) find(c *conversation, ts timestamp) (stored, error) {
 			high = middle
 		}
 	}
-	source := sourceHash(c.id + "/" + ts.String())
+	source := sourceHash(conversationAndTS)
 	for i := low; i < l.count; i++ {
 		s, err := l.read(i)
 		if err != nil || s.CreatedAt != ts.unix() {

@@ -18,6 +18,7 @@ const (
 	reasonNotice         = "a notice from Slack, such as a join or a topic change"
 	reasonHidden         = "deleted in Slack, or an earlier version of an edited message"
 	reasonEmpty          = "it has no text and no files"
+	reasonRemoved        = "it is older than the last import, so it counts as removed here; --backfill adds it"
 	reasonNoTimestamp    = "it has no valid ts"
 	reasonSameTimestamp  = "another message has the same ts"
 	reasonMalformed      = "it is not a valid JSON object"

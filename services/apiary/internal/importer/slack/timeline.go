@@ -20,6 +20,9 @@ const (
 	// maxEmojiBytes is the relay's limit for a reaction.
 	maxEmojiBytes = 64
 
+	// missingSuffix ends the source of the stand-in for a missing message.
+	missingSuffix = "missing"
+
 	missingText = "_This message was deleted, or is not in the export._"
 )
 
@@ -83,6 +86,12 @@ func (t *timeline) writeMessage(m *message) error {
 	known, err := t.ledger.find(t.conversation, m.ts)
 	if err != nil {
 		return err
+	}
+	if known.ID.IsZero() {
+		if removed, err := t.wasRemoved(t.conversation, m.ts); removed || err != nil {
+			t.Skip("messages", m.id(t.conversation), reasonRemoved)
+			return err
+		}
 	}
 	ev, err := t.compose(m)
 	if err != nil {
@@ -207,7 +216,7 @@ func (t *timeline) rootOf(m *message) (nostr.ID, error) {
 	}
 	// The suffix lets a later export add the real message.
 	ev := &nostr.Event{Kind: nostr.KindChat, CreatedAt: m.thread.unix(), Content: missingText, Tags: nostr.Tags{
-		{"h", t.h}, t.origin(t.id, m.thread.String(), "missing"),
+		{"h", t.h}, t.origin(t.id, m.thread.String(), missingSuffix),
 	}}
 	err = t.emit(t.signer(slackbot), ev)
 	t.ids[m.thread] = ev.ID

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -27,6 +28,9 @@ var sqlImportAuthor = stmt.Query3[tenant.ID, nostr.PubKey, []byte, []byte](`
 INSERT INTO ingest.archived_identities (community_id, pubkey, imported, email_hash) VALUES ($1, $2, true, $3)
 ON CONFLICT (community_id, pubkey) WHERE pubkey IS NOT NULL DO UPDATE SET imported = true, email_hash = $3
 RETURNING (SELECT v.pubkey FROM ingest.verified_emails v WHERE v.community_id = $1 AND v.email_hash = $3)`)
+
+var sqlErased = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
+SELECT ` + access.VanishedUntil("$1", "$2") + ` IS NOT NULL`)
 
 type verifyEmailArgs struct {
 	Community tenant.ID
@@ -71,6 +75,11 @@ func (s *Store) Import(ctx context.Context, tx *txn.Tx, authors []Author) (added
 		case st.Role != "", st.Agent, a.PubKey.IsZero(), tx.Key != nil && a.PubKey == tx.Key.PubKey():
 			return 0, 0, &txn.RejectedError{Verdict: policy.Invalid("the author's key is in use: " + a.PubKey.String())}
 		case st.ReplacedBy != nil:
+			continue
+		}
+		if erased, err := sqlErased(tx.Community, a.PubKey).One(ctx, tx.Conn); err != nil {
+			return 0, 0, fmt.Errorf("read erasure: %w", err)
+		} else if erased { // the author's address must not return
 			continue
 		}
 		found, err := s.importAuthor(ctx, tx, a)

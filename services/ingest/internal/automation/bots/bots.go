@@ -4,8 +4,10 @@
 // private channels, so a bot must not become their way in:
 //
 //   - Its tokens have no scope that reads, and no response has text that a member of a private channel wrote there.
+//   - No warning depends on who is in a private channel, and a token's last problem has no name or text of one.
 //   - Only the token that created a private channel adds people to it, and only until a person posts there.
-//   - It has no role in the community, manages no channel, and its access cannot be transferred to another key.
+//   - It has no role in the community, can archive only a channel that it created, and its access cannot be
+//     transferred to another key.
 //   - Its webhooks and workflows are managed by the admins of their channels, and not by whoever has its tokens.
 //   - Its workflows pass a private channel's messages on only while the person who last changed them can read those.
 //
@@ -13,6 +15,7 @@
 package bots
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -37,6 +40,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -51,9 +55,27 @@ type insertArgs struct {
 var sqlInsert = stmt.Exec[insertArgs](`
 INSERT INTO ingest.bots (community_id, pubkey, name, sealed_key) VALUES (@community, @bot, @name, @sealed_key)`)
 
-var sqlList = stmt.Query1[tenant.ID, api.Bot](`
+type namedBot struct {
+	PubKey nostr.PubKey
+	Name   string
+}
+
+var sqlList = stmt.Query1[tenant.ID, namedBot](`
 SELECT pubkey, name FROM ingest.bots WHERE community_id = $1 ORDER BY ingest.fold_case(name), pubkey`,
 	stmt.ScansCommunity("bots"))
+
+type botChannel struct {
+	H, Name string
+	Visible bool
+}
+
+// sqlChannelsOf returns the channels of bot $2, and whether user $3 can see each.
+var sqlChannelsOf = stmt.Query3[tenant.ID, nostr.PubKey, nostr.PubKey, botChannel](`
+SELECT ch.h, ch.name, `+access.SeesChannel("$1", "ch", "$3")+` AS visible
+FROM (SELECT channel_id FROM ingest.channel_members WHERE community_id = $1 AND pubkey = $2 OFFSET 0) AS m
+CROSS JOIN ingest.channels_by_id($1, m.channel_id) AS ch
+WHERE ch.type <> 'dm' AND ch.deleted_at IS NULL ORDER BY ingest.fold_case(ch.name), ch.h`,
+	stmt.Uses("channel_members_pubkey"))
 
 var sqlDelete = stmt.Exec2[tenant.ID, nostr.PubKey](`DELETE FROM ingest.bots WHERE community_id = $1 AND pubkey = $2`)
 
@@ -82,8 +104,9 @@ WHERE NOT EXISTS (SELECT FROM ingest.addresses_by_key(b.community_id, 0, b.pubke
     AND `+access.Admitted("b.community_id", "b.pubkey"), stmt.Scans("bots"))
 
 var (
-	errNoBot   = fault.New(fault.NotFound, "bot not found")
-	errTooMany = fault.New(fault.Restricted,
+	errNoBot     = fault.New(fault.NotFound, "bot not found")
+	errNameTaken = fault.New(fault.Exists, "a member already has this name; choose another").WithCode(errcode.NameTaken)
+	errTooMany   = fault.New(fault.Restricted,
 		fmt.Sprintf("too many bots (maximum %d); delete one first", api.MaxBots)).WithCode(errcode.LimitReached)
 )
 
@@ -111,10 +134,14 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	m.HandleRaw(s.slackHandler(m), api.CallSlack, api.CallSlackWithGet)
 }
 
-// Register makes an erasure cover the secrets that the person issued. An erased user can itself be a bot.
+// Register makes an erasure cover the secrets that the person issued, and their Slack ID. An erased user can itself be
+// a bot.
 func Register(r *command.Registry) {
 	r.OnVanish(func(ctx context.Context, tx *txn.Tx) error {
 		if err := tx.Run(ctx, "delete bot", sqlDelete(tx.Community, tx.Actor)); err != nil {
+			return err
+		}
+		if err := tx.Run(ctx, "forget Slack ID", sqlForgetSlackID(tx.Community, tx.Actor)); err != nil {
 			return err
 		}
 		return tx.Run(ctx, "forget issuer", sqlForgetIssuer(tx.Community, tx.Actor))
@@ -145,10 +172,13 @@ func (s *Server) create(ctx context.Context, c httpapi.Caller, in api.BotRequest
 		switch others, err := sqlList(tx.Community).All(ctx, tx.Conn); {
 		case err != nil:
 			return fmt.Errorf("list bots: %w", err)
-		case slices.ContainsFunc(others, func(b api.Bot) bool { return mention.Fold(b.Name) == mention.Fold(in.Name) }):
+		case slices.ContainsFunc(others, func(b namedBot) bool { return mention.Fold(b.Name) == mention.Fold(in.Name) }):
 			return fault.New(fault.Exists, fmt.Sprintf("a bot named %q already exists", in.Name))
 		case len(others) >= api.MaxBots:
 			return errTooMany
+		}
+		if taken, err := names.IsTaken(ctx, tx.Reader, in.Name); err != nil || taken {
+			return cmp.Or[error](err, errNameTaken)
 		}
 		sealed, err := s.Keys.SealAgentKey(ctx, tx.Reader, key)
 		if err != nil {
@@ -194,22 +224,38 @@ func (s *Server) list(ctx context.Context, c httpapi.Caller, _ api.Empty) (api.B
 		if err != nil || role == access.RoleGuest {
 			return err
 		}
-		if out.Bots, err = sqlList(r.Community).All(ctx, r.Conn); err != nil {
+		named, err := sqlList(r.Community).All(ctx, r.Conn)
+		if err != nil {
 			return fmt.Errorf("list bots: %w", err)
 		}
-		for i := range out.Bots {
-			bot := &out.Bots[i]
-			bot.Tokens = []api.BotToken{}
+		out.Bots = make([]api.Bot, len(named))
+		for i, b := range named {
+			out.Bots[i] = api.Bot{PubKey: b.PubKey, Name: b.Name, Tokens: []api.BotToken{}}
 			if !role.Moderates() {
 				continue
 			}
-			if bot.Tokens, err = credential.BotTokens(ctx, r, bot.PubKey); err != nil {
+			if err := describeToModerator(ctx, r, &out.Bots[i]); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
 	return out, err
+}
+
+// describeToModerator adds a bot's tokens and channels.
+func describeToModerator(ctx context.Context, r txn.Reader, bot *api.Bot) (err error) {
+	if bot.Tokens, err = credential.BotTokens(ctx, r, bot.PubKey); err != nil {
+		return err
+	}
+	return sqlChannelsOf(r.Community, bot.PubKey, r.Actor).Each(ctx, r.Conn, func(ch botChannel) error {
+		if ch.Visible {
+			bot.Channels = append(bot.Channels, api.BotChannel{ID: ch.H, Name: ch.Name})
+		} else {
+			bot.HiddenChannels++
+		}
+		return nil
+	})
 }
 
 func (s *Server) delete(ctx context.Context, c httpapi.Caller, in api.BotRef) (api.Empty, error) {

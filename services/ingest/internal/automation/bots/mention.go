@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/mention"
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 )
 
 var perTokenAndChannel = limit.Scope{Name: "token", Key: func(p limit.QuotaOwner) (limit.QuotaOwner, bool) {
@@ -23,8 +24,7 @@ var perTokenAndChannel = limit.Scope{Name: "token", Key: func(p limit.QuotaOwner
 // so a flood of one team's alerts does not silence another team's.
 var MentionRates = limit.Rated(limit.Rate{Per: perTokenAndChannel, PerSecond: 0.1, Burst: 30})
 
-// mentionsLimited is the text of the OK message for an event that has lost its mentions.
-const mentionsLimited = "posted without notifying anyone, because the token has sent too many mentions to this channel"
+const mentionsLimited = "nobody was notified, because the token has sent too many mentions to this channel"
 
 // hasText reports whether an event of kind k has a message's text.
 func hasText(k nostr.Kind) bool { return kind.IsMessage(k) || k == nostr.KindMessageEdit }
@@ -35,8 +35,11 @@ func isMention(tag nostr.Tag) bool {
 
 // limitMentions removes the mentions of ev and returns true if the token in the origin of ctx is beyond MentionRates.
 // Refusing the event would lose an alert. In a conversation, the tags only name the participants, so they stay.
-func (s *Server) limitMentions(ctx context.Context, community tenant.ID, ch destination, ev *nostr.Event) bool {
-	if !hasText(ev.Kind) || ch.Type == string(channel.Direct) || !slices.ContainsFunc(ev.Tags, isMention) {
+func (s *Server) limitMentions(
+	ctx context.Context, community tenant.ID, ch destination, ev *nostr.Event, reach names.Reach,
+) bool {
+	notifies := reach.Notifies || slices.ContainsFunc(ev.Tags, isMention)
+	if !hasText(ev.Kind) || ch.Type == string(channel.Direct) || !notifies {
 		return false
 	}
 	owner := limit.QuotaOwner{Community: community, Via: origin.From(ctx).Last().Credential + " " + ch.H}

@@ -119,8 +119,8 @@ func (s *Server) moveWorkflow(
 		if m, err = authorizeMove(ctx, tx, sqlWorkflow(tx.Community, in.ID, tx.Actor), "workflow", in.Bot); err != nil {
 			return err
 		}
-		switch _, err := findJoined(ctx, txn.Reader{Conn: tx.Conn, Community: tx.Community, Actor: in.Bot}, m.H); {
-		case errors.Is(err, errNoChannel), errors.Is(err, errNotInChannel):
+		switch ch, err := findChannel(ctx, txn.Reader{Conn: tx.Conn, Community: tx.Community, Actor: in.Bot}, m.H); {
+		case errors.Is(err, errNoChannel), err == nil && !ch.Member:
 			return channel.AddBot(ctx, tx, m.H, in.Bot)
 		default:
 			return err

@@ -4,13 +4,18 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
+	"strings"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
-	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/text/jsonvalue"
@@ -37,6 +42,10 @@ var slackMethods = map[string]slackMethod{
 	"chat.postMessage":             {api.ScopeBot, (*slackCall).postMessage},
 	"chat.update":                  {api.ScopeBot, (*slackCall).update},
 	"chat.delete":                  {api.ScopeBot, (*slackCall).delete},
+	"chat.getPermalink":            {api.ScopeBot, (*slackCall).getPermalink},
+	"conversations.setTopic":       {api.ScopeBot, (*slackCall).setTopic},
+	"pins.add":                     {api.ScopeBot, (*slackCall).addPin},
+	"pins.remove":                  {api.ScopeBot, (*slackCall).removePin},
 	"reactions.add":                {api.ScopeBot, (*slackCall).addReaction},
 	"reactions.remove":             {api.ScopeBot, (*slackCall).removeReaction},
 	"files.getUploadURLExternal":   {api.ScopeBot, (*slackCall).getUploadURL},
@@ -44,6 +53,7 @@ var slackMethods = map[string]slackMethod{
 	"conversations.list":           {api.ScopeBot, (*slackCall).listChannels},
 	"conversations.open":           {api.ScopeBot, (*slackCall).openConversation},
 	"conversations.create":         {api.ScopeChannelsWrite, (*slackCall).createChannel},
+	"conversations.archive":        {api.ScopeChannelsWrite, (*slackCall).archive},
 	"conversations.invite":         {api.ScopeChannelsWrite, (*slackCall).invite},
 	"users.lookupByEmail":          {api.ScopeUsersLookup, (*slackCall).lookUpByEmail},
 }
@@ -59,8 +69,10 @@ func refuse(name, detail string) error { return &slackError{name: name, detail: 
 var slackNames = map[errcode.Code]string{
 	errcode.ChannelArchived:           "is_archived",
 	errcode.ChannelMembershipRequired: "not_in_channel",
+	errcode.ChannelAdminRequired:      "restricted_action",
 	errcode.ChannelReadOnly:           "restricted_action_read_only_channel",
 	errcode.ParentNotFound:            "thread_not_found",
+	errcode.TargetEventNotFound:       "message_not_found",
 	errcode.ReactionExists:            "already_reacted",
 	errcode.TargetNotMember:           "user_not_found",
 	errcode.TooManyParticipants:       "too_many_users",
@@ -71,12 +83,12 @@ type slackCall struct {
 	*Server
 	caller httpapi.Caller
 	args   jsonvalue.Value
-	// key is the request's api.IdempotencyKeyHeader, if it has one.
+	// key is shared by the request's repetitions. It is empty if nothing identifies them.
 	key string
-	// links holds the tags for the channels that the request's text refers to.
-	links nostr.Tags
-	// limited is set once a message has lost its mentions to MentionRates.
-	limited bool
+	// unknownID names the argument channel for the token's last problem, if it is a Slack ID that matches no channel.
+	unknownID string
+	// result collects the request's warnings.
+	result outcome
 }
 
 func (s *Server) slackHandler(m *httpapi.Mux) httpapi.RawHandler {
@@ -85,30 +97,50 @@ func (s *Server) slackHandler(m *httpapi.Mux) httpapi.RawHandler {
 		if err != nil {
 			return err
 		}
-		c := &slackCall{Server: s, caller: httpapi.CallerFrom(r.Context()), key: r.Header.Get(api.IdempotencyKeyHeader)}
+		c := &slackCall{Server: s, caller: httpapi.CallerFrom(r.Context())}
+		if key := r.Header.Get(api.IdempotencyKeyHeader); key != "" {
+			c.key = fmt.Sprintf("%s %x", key, sha256.Sum256(body)) // other arguments make another message
+		}
 		if c.args, err = jsonvalue.Decode(json.NewDecoder(bytes.NewReader(body))); err != nil {
 			return fault.New(fault.Invalid, "the arguments must be a JSON object")
 		}
+		method := fmt.Sprintf("%.40s", r.PathValue("method"))
+		span := trace.SpanFromContext(r.Context())
+		span.SetAttributes(attribute.String("slack_method", method))
 		var out fields
 		err = m.Limit(r.Context(), func(ctx context.Context) (err error) {
-			out, err = c.run(ctx, r.PathValue("method"))
+			out, err = c.run(ctx, method)
+			if c.caller.Grant.IsBot() {
+				s.recordProblem(ctx, c.caller.Community, c.result.problem(method+c.unknownID, err))
+			}
 			return err
 		})
 		refusal, refused := errors.AsType[*slackError](err)
 		switch {
 		case refused:
+			span.SetAttributes(attribute.String("slack_error", refusal.name))
+			w.Header().Set(api.SlackFailureHeader, refusal.name)
 			out = fields{"error": refusal.name, "response_metadata": fields{"messages": []string{refusal.detail}}}
 		case err != nil:
 			return err
-		case c.limited:
-			const warning = "mentions_ratelimited"
-			out["warning"] = warning
-			out["response_metadata"] = fields{"warnings": []string{warning}, "messages": []string{"[WARN] " + mentionsLimited}}
+		case len(c.result.warnings) > 0:
+			addWarnings(out, c.result.warnings)
 		}
 		out["ok"] = !refused
 		httpapi.WriteJSON(w, http.StatusOK, out)
 		return nil
 	}
+}
+
+// addWarnings gives a response Slack's form of warnings.
+func addWarnings(out fields, warnings []warning) {
+	var names, messages []string
+	for _, w := range warnings {
+		names = append(names, w.name)
+		messages = append(messages, "[WARN] "+w.detail)
+	}
+	out["warning"] = strings.Join(names, ",")
+	out["response_metadata"] = fields{"warnings": names, "messages": messages}
 }
 
 func (c *slackCall) run(ctx context.Context, name string) (fields, error) {
@@ -117,7 +149,7 @@ func (c *slackCall) run(ctx context.Context, name string) (fields, error) {
 	case !c.caller.Grant.IsBot():
 		return nil, refuse("not_allowed_token_type", "Slack's Web API takes a bot's token")
 	case !known:
-		return nil, refuse("unknown_method", "only the methods that send are served")
+		return nil, refuse("unknown_method", api.SlackUnsupported)
 	case !c.caller.Grant.HasScope(method.scope):
 		return nil, refuse("missing_scope", "the token lacks the scope "+method.scope)
 	}

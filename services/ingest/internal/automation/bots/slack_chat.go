@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -44,9 +43,9 @@ var sqlReaction = stmt.Query[reactionArgs, nostr.ID](`
 SELECT id FROM ingest.reactions
 WHERE community_id = @community AND target_id = @target AND pubkey = @bot AND emoji = @emoji`)
 
-// publish commits ev as if the token had sent it to api.PublishEvent. It returns the text of the OK message, and
-// leaves the stored event's ID in ev.
-func (c *slackCall) publish(ctx context.Context, ev *nostr.Event) (string, error) {
+// publish commits ev as if the token had sent it to api.PublishEvent. extra holds tags that only the relay may set. It
+// returns the text of the OK message, and leaves the stored event's ID in ev.
+func (c *slackCall) publish(ctx context.Context, ev *nostr.Event, extra ...nostr.Tag) (string, error) {
 	ev.PubKey = c.caller.PubKey
 	ev.CreatedAt = time.Now().Unix()
 	if !kind.IsMessage(ev.Kind) {
@@ -61,66 +60,13 @@ func (c *slackCall) publish(ctx context.Context, ev *nostr.Event) (string, error
 	if err != nil {
 		return "", err
 	}
-	if hasText(ev.Kind) {
-		ev.Tags = append(ev.Tags, c.links...)
-	}
-	message, err := c.Write(ctx, c.caller.Community, ev, request)
+	ev.Tags = append(ev.Tags, extra...)
+	message, err := c.write(ctx, c.caller.Community, ev, request, &c.result)
 	if repeated, ok := errors.AsType[*credential.RepeatedError](err); ok {
 		ev.ID = repeated.First
 		return "", nil
 	}
-	c.limited = c.limited || message == mentionsLimited
 	return message, err
-}
-
-// maxLinks is the number of channels in one message whose names are looked up.
-const maxLinks = 20
-
-// text converts the arguments text, blocks and attachments, or returns markdown_text as it is. It sets c.links. It
-// does not write a private channel's name, because the message's readers need not be in that channel.
-func (c *slackCall) text(ctx context.Context) (string, error) {
-	if text := c.args.Text("markdown_text"); text != "" {
-		return text, nil
-	}
-	var ids []string
-	text := mrkdwn.Converter{Notifies: true, Channel: func(id, _ string) string {
-		if nostr.ValidChannelID(id) && len(ids) < maxLinks && !slices.Contains(ids, id) {
-			ids = append(ids, id)
-		}
-		return ""
-	}}.Message(c.args)
-	if len(ids) == 0 {
-		return text, nil
-	}
-	found := map[string]destination{}
-	for _, id := range ids {
-		err := c.read(ctx, func(r txn.Reader) (err error) {
-			found[id], err = sqlDestination(r.Community, r.Actor, id).One(ctx, r.Conn)
-			return err
-		})
-		switch {
-		case errors.Is(err, pgx.ErrNoRows):
-		case err != nil:
-			return "", fmt.Errorf("read channel: %w", err)
-		case !found[id].Private:
-			c.links = append(c.links, nostr.Tag{"channel", id, found[id].Name})
-		}
-	}
-	return mrkdwn.Converter{Notifies: true, Channel: func(id, label string) string {
-		if found[id].Private {
-			return cmp.Or(label, "private-channel")
-		}
-		return found[id].Name
-	}}.Message(c.args), nil
-}
-
-// requiredText is like text, but refuses a message that shows nothing.
-func (c *slackCall) requiredText(ctx context.Context) (string, error) {
-	text, err := c.text(ctx)
-	if err == nil && strings.TrimSpace(text) == "" {
-		return "", refuse("no_text", "give text, markdown_text, blocks or attachments with something to show")
-	}
-	return text, err
 }
 
 // rootOf returns the root of the thread of the message with the given ts in ch. If there is no such message, the
@@ -140,9 +86,9 @@ func (c *slackCall) rootOf(ctx context.Context, ch destination, ts, missing stri
 	return id, root, err
 }
 
-// compose builds a message in ch, in the thread that the argument thread_ts names.
-func (c *slackCall) compose(ctx context.Context, ch destination, text string) (*nostr.Event, error) {
-	ev := &nostr.Event{Kind: nostr.KindChat, Tags: nostr.Tags{{"h", ch.H}}, Content: text}
+// compose builds a message without text in ch, in the thread that the argument thread_ts names.
+func (c *slackCall) compose(ctx context.Context, ch destination) (*nostr.Event, error) {
+	ev := &nostr.Event{Kind: nostr.KindChat, Tags: nostr.Tags{{"h", ch.H}}}
 	thread := c.args.Text("thread_ts")
 	if thread != "" {
 		_, root, err := c.rootOf(ctx, ch, thread, "thread_not_found")
@@ -180,19 +126,19 @@ func (c *slackCall) describeMessage(ch destination, id nostr.ID) fields {
 }
 
 func (c *slackCall) postMessage(ctx context.Context) (fields, error) {
-	text, err := c.requiredText(ctx)
-	if err != nil {
-		return nil, err
+	text, err := c.convert(ctx)
+	if err != nil || text.isBlank() {
+		return nil, cmp.Or(err, errNoText)
 	}
 	ch, err := c.recipient(ctx, c.args.Text("channel"))
 	if err != nil {
 		return nil, err
 	}
-	ev, err := c.compose(ctx, ch, text)
+	ev, err := c.compose(ctx, ch)
 	if err != nil {
 		return nil, err
 	}
-	_, err = c.publish(ctx, ev)
+	err = c.publishText(ctx, ev, text)
 	return c.describeMessage(ch, ev.ID), err
 }
 
@@ -205,20 +151,22 @@ func (c *slackCall) target(ctx context.Context, ts string) (ch destination, id n
 	return ch, id, err
 }
 
-// refer publishes an event of kind k about the event with the given ID. If that needs the token to have posted it,
-// and another has, the error has the name foreign.
-func (c *slackCall) refer(
-	ctx context.Context, k nostr.Kind, ch destination, id nostr.ID, content, foreign string,
-) error {
-	_, err := c.publish(ctx, &nostr.Event{Kind: k, Tags: nostr.Tags{{"h", ch.H}, {"e", id.String()}}, Content: content})
-	if errors.Is(err, errNotPosted) {
-		return refuse(foreign, errNotPosted.Message)
+// about returns an event of kind k about the event with the given ID.
+func about(k nostr.Kind, ch destination, id nostr.ID) *nostr.Event {
+	return &nostr.Event{Kind: k, Tags: nostr.Tags{{"h", ch.H}, {"e", id.String()}}}
+}
+
+// explain gives errNotPosted the name foreign, unless another request has just deleted the message.
+func (c *slackCall) explain(ctx context.Context, err error, foreign string) error {
+	if !errors.Is(err, errNotPosted) {
+		return err
 	}
-	return err
+	_, _, err = c.target(ctx, "ts")
+	return cmp.Or(err, refuse(foreign, errNotPosted.Message))
 }
 
 func (c *slackCall) update(ctx context.Context) (fields, error) {
-	text, err := c.requiredText(ctx)
+	text, err := c.convert(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -226,7 +174,10 @@ func (c *slackCall) update(ctx context.Context) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.describeMessage(ch, id), c.refer(ctx, nostr.KindMessageEdit, ch, id, text, "cant_update_message")
+	if err = c.keepOmitted(ctx, id, &text); err == nil {
+		err = c.publishText(ctx, about(nostr.KindMessageEdit, ch, id), text)
+	}
+	return c.describeMessage(ch, id), c.explain(ctx, err, "cant_update_message")
 }
 
 func (c *slackCall) delete(ctx context.Context) (fields, error) {
@@ -234,50 +185,70 @@ func (c *slackCall) delete(ctx context.Context) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fields{"channel": ch.H, "ts": id.String()}, c.refer(ctx, nostr.KindDeletion, ch, id, "", "cant_delete_message")
+	_, err = c.publish(ctx, about(nostr.KindDeletion, ch, id))
+	return fields{"channel": ch.H, "ts": id.String()}, c.explain(ctx, err, "cant_delete_message")
 }
 
-// emoji returns the emoji that the argument name stands for.
-func (c *slackCall) emoji() (string, error) {
-	name := strings.Trim(c.args.Text("name"), ":")
-	emoji := mrkdwn.Emoji(name)
-	if strings.Contains(emoji, ":") {
-		return "", refuse("invalid_name", fmt.Sprintf("%.64q is not the name of a standard emoji", name))
-	}
-	return emoji, nil
+func (c *slackCall) getPermalink(ctx context.Context) (fields, error) {
+	ch, id, err := c.target(ctx, "message_ts")
+	return fields{"channel": ch.H, "permalink": c.caller.BaseURL() + "/m/" + id.String()}, err
 }
+
+func (c *slackCall) addPin(ctx context.Context) (fields, error) {
+	return c.pin(ctx, nostr.KindPinMessage)
+}
+
+func (c *slackCall) removePin(ctx context.Context) (fields, error) {
+	return c.pin(ctx, nostr.KindUnpinMessage)
+}
+
+// pin succeeds even if it changes nothing, so that the token does not learn what a private channel has pinned.
+func (c *slackCall) pin(ctx context.Context, k nostr.Kind) (fields, error) {
+	ch, id, err := c.target(ctx, "timestamp")
+	if err == nil {
+		_, err = c.publish(ctx, about(k, ch, id))
+	}
+	return fields{}, err
+}
+
+// emoji returns the standard emoji that the argument name stands for, or else the name between colons.
+func (c *slackCall) emoji() string { return mrkdwn.Emoji(strings.Trim(c.args.Text("name"), ":")) }
 
 func (c *slackCall) addReaction(ctx context.Context) (fields, error) {
-	emoji, err := c.emoji()
+	emoji := c.emoji()
+	custom, err := c.emojiTags(ctx, emoji)
 	if err != nil {
 		return nil, err
+	}
+	if strings.Contains(emoji, ":") && (len(custom) != 1 || emoji != ":"+custom[0].Value()+":") {
+		return nil, refuse("invalid_name", fmt.Sprintf("%.64q is neither a standard emoji nor one of the community's", emoji))
 	}
 	ch, id, err := c.target(ctx, "timestamp")
 	if err != nil {
 		return nil, err
 	}
-	return fields{}, c.refer(ctx, nostr.KindReaction, ch, id, emoji, "")
+	ev := about(nostr.KindReaction, ch, id)
+	ev.Content = emoji
+	_, err = c.publish(ctx, ev, custom...)
+	return fields{}, err
 }
 
 func (c *slackCall) removeReaction(ctx context.Context) (fields, error) {
-	emoji, err := c.emoji()
-	if err != nil {
-		return nil, err
-	}
 	ch, id, err := c.target(ctx, "timestamp")
 	if err != nil {
 		return nil, err
 	}
 	var reaction nostr.ID
 	err = c.read(ctx, func(r txn.Reader) (err error) {
-		args := reactionArgs{Community: r.Community, Target: id, Bot: r.Actor, Emoji: []byte(emoji)}
+		args := reactionArgs{Community: r.Community, Target: id, Bot: r.Actor, Emoji: []byte(c.emoji())}
 		reaction, err = sqlReaction(args).One(ctx, r.Conn)
 		return err
 	})
-	if errors.Is(err, pgx.ErrNoRows) {
-		return nil, refuse("no_reaction", "the bot has not added this reaction")
-	} else if err != nil {
-		return nil, err
+	if err == nil {
+		_, err = c.publish(ctx, about(nostr.KindDeletion, ch, reaction))
 	}
-	return fields{}, c.refer(ctx, nostr.KindDeletion, ch, reaction, "", "no_reaction")
+	if errors.Is(err, pgx.ErrNoRows) || errors.Is(err, errNotPosted) {
+		return nil, refuse("no_reaction", "the token has not added this reaction")
+	}
+	return fields{}, err
 }

@@ -1,20 +1,26 @@
 package bots
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/pkg/text/mrkdwn"
 	"github.com/apiary-relay/apiary/pkg/text/uuids"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -63,50 +69,76 @@ LIMIT 2`, stmt.Uses("names_pkey", "people_email"))
 
 // recipient is like channel, and also takes a user's ID for the bot's conversation with that user.
 func (c *slackCall) recipient(ctx context.Context, text string) (destination, error) {
-	if user, err := nostr.ParsePubKey(strings.TrimPrefix(text, "@")); err == nil {
-		if text, _, err = c.open(ctx, []nostr.PubKey{user}); err != nil {
-			return destination{}, err
-		}
+	users, err := c.findUsers(ctx, strings.TrimPrefix(text, "@"))
+	switch {
+	case err == nil:
+		text, _, err = c.open(ctx, users)
+	case errors.Is(err, errNoUser) && !strings.HasPrefix(text, "@"):
+		err = nil
+	}
+	if err != nil {
+		return destination{}, err
 	}
 	return c.channel(ctx, text)
 }
 
-// channel returns the one of the bot's channels that has the given ID or name. Whoever creates a channel can choose
-// both, so a value that could be either is ambiguous, unless it has the form of a generated ID.
+// findByAnyID is like findChannel, and also takes the ID that an imported channel had in Slack.
+func findByAnyID(ctx context.Context, r txn.Reader, id string) (destination, error) {
+	if slackID.MatchString(id) {
+		if ch, err := sqlBySlackID(r.Community, r.Actor, id).One(ctx, r.Conn); !errors.Is(err, pgx.ErrNoRows) {
+			return ch, err
+		}
+	}
+	return findChannel(ctx, r, id)
+}
+
+// findMatches returns the channels with the given ID or name that the bot is in, or else those that it can see. Whoever
+// creates a channel can choose both, so a value can be either, unless it is a generated ID or one of Slack's.
+func findMatches(ctx context.Context, r txn.Reader, text string) (found []destination, err error) {
+	switch ch, err := findByAnyID(ctx, r, text); {
+	case errors.Is(err, errNoChannel):
+	case err != nil, ch.H != text, uuids.Valid(text):
+		return []destination{ch}, err
+	default:
+		found = append(found, ch)
+	}
+	named, err := sqlNamed(r.Community, r.Actor, strings.TrimPrefix(text, "#")).All(ctx, r.Conn)
+	found = append(found, slices.DeleteFunc(named, func(ch destination) bool { return ch.H == text })...)
+	if own := slices.DeleteFunc(slices.Clone(found), func(ch destination) bool { return !ch.Member }); len(own) > 0 {
+		return own, err
+	}
+	return found, err
+}
+
+// realChannelID matches Slack's IDs of channels, and hardly any name.
+var realChannelID = regexp.MustCompile(`^[CG][0-9][A-Z0-9]{7,}$`)
+
+// channel returns the one channel with the given ID or name that the token can post in.
 func (c *slackCall) channel(ctx context.Context, text string) (ch destination, err error) {
 	if strings.ContainsRune(text, 0) || strings.TrimPrefix(text, "#") == "" {
 		return ch, errNoChannel
 	}
-	var named []destination
-	var byID error
+	var found []destination
 	err = c.read(ctx, func(r txn.Reader) (err error) {
-		ch, byID = findJoined(ctx, r, text)
-		if byID != nil && !errors.Is(byID, errNoChannel) && !errors.Is(byID, errNotInChannel) {
-			return byID
-		}
-		if byID != nil || !uuids.Valid(text) {
-			named, err = sqlNamed(r.Community, r.Actor, strings.TrimPrefix(text, "#")).All(ctx, r.Conn)
-		}
+		found, err = findMatches(ctx, r, text)
 		return err
 	})
-	if err != nil {
-		return ch, err
-	}
-	own := slices.DeleteFunc(slices.Clone(named), func(d destination) bool {
-		return !d.Member || byID == nil && d.Key == ch.Key
-	})
-	if byID == nil {
-		own = slices.Insert(own, 0, ch)
-	}
+	c.result.channel = destination{}
 	switch {
-	case len(own) > 1 && own[0].Archived == own[1].Archived, len(own) > 1 && own[0].Archived:
-		return ch, refuse("channel_not_found", fmt.Sprintf("the bot is in several channels named %q; use an ID", text))
-	case len(own) > 0:
-		return own[0], nil
-	case len(named) > 0:
-		return ch, errNotInChannel
+	case err != nil:
+		return ch, fmt.Errorf("find channel: %w", err)
+	case len(found) == 0:
+		if realChannelID.MatchString(text) {
+			c.unknownID = " in " + text
+		}
+		return ch, errNoChannel
+	case !found[0].Member && !c.caller.Grant.HasScope(api.ScopeChatWritePublic):
+		err = errNotInChannel
+	case len(found) > 1 && (found[0].Archived || !found[1].Archived):
+		return ch, refuse("channel_not_found", fmt.Sprintf("several channels are named %q; use an ID", text))
 	}
-	return ch, byID
+	c.result.channel = found[0]
+	return found[0], err
 }
 
 // describe omits the topic and the purpose, which a private channel's members have written.
@@ -160,17 +192,38 @@ func splitList(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
+var errNoUser = refuse("user_not_found",
+	"a user's ID is a public key in hex, as users.lookupByEmail returns it, or an imported user's ID in Slack")
+
 // users returns the distinct keys in the argument users.
-func (c *slackCall) users() (keys []nostr.PubKey, _ error) {
-	for _, id := range slices.Compact(slices.Sorted(slices.Values(splitList(c.args.Text("users"))))) {
-		key, err := nostr.ParsePubKey(id)
-		if err != nil {
-			return nil, refuse("user_not_found", "a user's ID is a public key in hex, as users.lookupByEmail returns it")
+func (c *slackCall) users(ctx context.Context) ([]nostr.PubKey, error) {
+	return c.findUsers(ctx, splitList(c.args.Text("users"))...)
+}
+
+// findUsers returns the distinct keys of the users with the given IDs, or errNoUser.
+func (c *slackCall) findUsers(ctx context.Context, ids ...string) (keys []nostr.PubKey, err error) {
+	var known map[string]string
+	if slices.ContainsFunc(ids, isSlackUser) {
+		err = c.read(ctx, func(r txn.Reader) (err error) {
+			known, err = TranslateSlackIDs(ctx, r, ids[:min(len(ids), maxPage)])
+			return err
+		})
+	}
+	for _, id := range ids {
+		if isSlackUser(id) {
+			id = known[id]
+		}
+		key, invalid := nostr.ParsePubKey(id)
+		if invalid != nil {
+			return nil, cmp.Or(err, errNoUser)
 		}
 		keys = append(keys, key)
 	}
-	return keys, nil
+	slices.SortFunc(keys, func(a, b nostr.PubKey) int { return bytes.Compare(a[:], b[:]) })
+	return slices.Compact(keys), nil
 }
+
+func isSlackUser(id string) bool { return slackID.MatchString(id) && (id[0] == 'U' || id[0] == 'W') }
 
 func userTags(keys []nostr.PubKey) (tags nostr.Tags) {
 	for _, key := range keys {
@@ -201,7 +254,7 @@ func (c *slackCall) open(ctx context.Context, users []nostr.PubKey) (h string, c
 func (c *slackCall) openConversation(ctx context.Context) (fields, error) {
 	h := c.args.Text("channel")
 	created := false
-	users, err := c.users()
+	users, err := c.users(ctx)
 	switch {
 	case err != nil:
 	case len(users) > 0:
@@ -235,7 +288,7 @@ func (c *slackCall) createChannel(ctx context.Context) (fields, error) {
 }
 
 func (c *slackCall) invite(ctx context.Context) (fields, error) {
-	users, err := c.users()
+	users, err := c.users(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -262,6 +315,34 @@ func (c *slackCall) invite(ctx context.Context) (fields, error) {
 		return nil, refuse("already_in_channel", "all of the users are members")
 	}
 	return fields{"channel": ch.describe()}, err
+}
+
+// editChannel changes one setting of the channel in the argument channel.
+func (c *slackCall) editChannel(ctx context.Context, setting nostr.Tag) (destination, error) {
+	ch, err := c.channel(ctx, c.args.Text("channel"))
+	if err == nil {
+		_, err = c.publish(ctx, &nostr.Event{Kind: nostr.KindEditMetadata, Tags: nostr.Tags{{"h", ch.H}, setting}})
+	}
+	return ch, err
+}
+
+func (c *slackCall) setTopic(ctx context.Context) (fields, error) {
+	if !c.args.Has("topic") {
+		return nil, refuse("invalid_arguments", "give topic, which may be empty")
+	}
+	topic := mrkdwn.Converter{}.PlainText(c.args.Text("topic"))
+	ch, err := c.editChannel(ctx, nostr.Tag{"topic", topic})
+	described := ch.describe()
+	described["topic"] = fields{"value": topic, "creator": c.caller.PubKey.String(), "last_set": time.Now().Unix()}
+	return fields{"channel": described}, err
+}
+
+func (c *slackCall) archive(ctx context.Context) (fields, error) {
+	ch, err := c.editChannel(ctx, nostr.Tag{"archived", "true"})
+	if err != nil && ch.Member && ch.Archived {
+		return nil, refuse("already_archived", "the channel is archived")
+	}
+	return fields{}, err
 }
 
 func (c *slackCall) lookUpByEmail(ctx context.Context) (fields, error) {

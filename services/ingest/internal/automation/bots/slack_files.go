@@ -16,6 +16,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -123,6 +124,14 @@ func (s *Server) finishUpload(ctx context.Context, c httpapi.Caller, in api.Slac
 	})
 }
 
+// findUpload returns pgx.ErrNoRows unless the token has recently uploaded a file with that ID.
+func (c *slackCall) findUpload(ctx context.Context, r txn.Reader, id string) (upload, error) {
+	if len(id) != hex.EncodedLen(sha256.Size) || strings.ContainsRune(id, 0) {
+		return upload{}, pgx.ErrNoRows
+	}
+	return sqlUpload(r.Community, id, c.caller.Credential).One(ctx, r.Conn)
+}
+
 // uploads returns the files in the argument files, and their descriptions for the response.
 func (c *slackCall) uploads(ctx context.Context) (list []upload, described []fields, err error) {
 	files := c.args.List("files")
@@ -132,8 +141,8 @@ func (c *slackCall) uploads(ctx context.Context) (list []upload, described []fie
 	err = c.read(ctx, func(r txn.Reader) error {
 		list, described = nil, nil
 		for _, file := range files {
-			id := strings.ReplaceAll(file.Text("id"), "\x00", " ")
-			u, err := sqlUpload(r.Community, id, c.caller.Credential).One(ctx, r.Conn)
+			id := file.Text("id")
+			u, err := c.findUpload(ctx, r, id)
 			if err != nil {
 				return err
 			}
@@ -169,24 +178,24 @@ func (c *slackCall) completeUpload(ctx context.Context) (fields, error) {
 		}
 	}
 	c.args.Set("text", c.args.Get("initial_comment"))
-	text, err := c.text(ctx)
+	text, err := c.convert(ctx)
 	if err != nil {
 		return nil, err
 	}
-	key := c.key
+	var tags nostr.Tags
+	c.key = c.args.Text("thread_ts") // with the files' IDs, it identifies a retry in each channel
+	for i, u := range uploads {
+		tags = append(tags, append(u.File.Imeta(), "filename "+u.Filename))
+		text.files = markdown.Join("\n\n", text.files, u.File.URL)
+		c.key += fmt.Sprint(" ", described[i]["id"])
+	}
 	for _, ch := range channels {
-		ev, err := c.compose(ctx, ch, text)
+		ev, err := c.compose(ctx, ch)
 		if err != nil {
 			return nil, err
 		}
-		for _, u := range uploads { // NIP-92 requires the URL to appear in the content
-			ev.Tags = append(ev.Tags, append(u.File.Imeta(), "filename "+u.Filename))
-			ev.Content = markdown.Join("\n\n", ev.Content, u.File.URL)
-		}
-		if key != "" {
-			c.key = key + " " + ch.H
-		}
-		if _, err := c.publish(ctx, ev); err != nil {
+		ev.Tags = append(ev.Tags, tags...)
+		if err := c.publishText(ctx, ev, text); err != nil {
 			return nil, err
 		}
 	}

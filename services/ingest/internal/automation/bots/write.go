@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/origin"
@@ -17,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -44,23 +47,8 @@ var sqlOriginOf = stmt.Query2[tenant.ID, nostr.ID, origin.Origin](`
 SELECT coalesce((SELECT e.origin FROM ingest.events_by_id($1, $2) AS e
     WHERE ` + access.Live("$1", "e", access.DatabaseTime) + `), '')`)
 
-type editTimeArgs struct {
-	Community tenant.ID
-	Channel   int64
-	Bot       nostr.PubKey
-	Message   nostr.ID
-	Time      int64
-}
-
-// sqlEditTime returns @time, or the second after the latest edit of @message if that is later. Clients show the edit
-// with the highest created_at.
-var sqlEditTime = stmt.Query[editTimeArgs, int64](`
-SELECT coalesce((SELECT e.created_at + 1 FROM ingest.events e
-WHERE e.channel_id + 0 = @channel AND e.author_key = ingest.author_key(@bot) AND e.ord >= @time::bigint << 30
-    AND e.community_id IS NOT DISTINCT FROM @community AND e.kind IS NOT DISTINCT FROM 40003
-    AND ingest.index_key(@community, 'e', ingest.tag_key(@message)) = ANY (e.tag_keys)
-ORDER BY e.ord DESC LIMIT 1), @time::bigint)`,
-	stmt.Uses("events_channel_author"))
+var sqlHasScope = stmt.Query3[tenant.ID, string, string, bool](`
+SELECT EXISTS (SELECT FROM ingest.credentials_by_id($1, $2) AS t WHERE $3 = ANY (t.scopes))`)
 
 type mayAddArgs struct {
 	Community tenant.ID
@@ -91,13 +79,15 @@ FROM ingest.channels_by_h($1, $2) AS ch`)
 
 var (
 	errNoChannel    = fault.New(fault.NotFound, "channel not found; add the bot to it first")
-	errNotInChannel = fault.New(fault.Restricted, "the bot is not in this channel; add it first").
-			WithCode(errcode.ChannelMembershipRequired)
+	errNotInChannel = fault.New(fault.Restricted,
+		"the bot is not in this channel; add it first, or post with a token that has the scope "+api.ScopeChatWritePublic).
+		WithCode(errcode.ChannelMembershipRequired)
 	errNotPosted = fault.New(fault.Restricted, "a bot's token can change only what it has posted").
 			WithCode(errcode.TargetEventNotFound)
-	errRole   = fault.New(fault.Restricted, "a bot cannot give roles; omit the role")
-	errAgent  = fault.New(fault.Restricted, "a bot cannot add an agent to a private channel; ask one of its members")
-	errInvite = fault.New(fault.Restricted, "a bot can add people to a private channel only with the token that "+
+	errSettings = fault.New(fault.Restricted, "a bot can only set a channel's topic, or archive a channel that it created")
+	errRole     = fault.New(fault.Restricted, "a bot cannot give roles; omit the role")
+	errAgent    = fault.New(fault.Restricted, "a bot cannot add an agent to a private channel; ask one of its members")
+	errInvite   = fault.New(fault.Restricted, "a bot can add people to a private channel only with the token that "+
 		"created it, for one day, and only until a person has posted there").WithCode(errcode.ChannelAdminRequired)
 )
 
@@ -106,22 +96,54 @@ var (
 func (s *Server) Write(
 	ctx context.Context, community tenant.ID, ev *nostr.Event, post *credential.Request,
 ) (string, error) {
-	var ch destination
+	var o outcome
+	message, err := s.write(ctx, community, ev, post, &o)
+	s.recordProblem(ctx, community, o.problem(fmt.Sprint("event of kind ", int(ev.Kind)), err))
+	if err != nil {
+		return "", err
+	}
+	return cmp.Or(o.summary(), message), nil
+}
+
+// write is Write without the record of a problem. It adds to o.
+func (s *Server) write(
+	ctx context.Context, community tenant.ID, ev *nostr.Event, post *credential.Request, o *outcome,
+) (string, error) {
+	var last edit
+	var reach names.Reach
 	err := s.DB.Precheck(ctx, community, ev.PubKey, func(r txn.Reader) (err error) {
 		if ev.Kind == nostr.KindCreateChannel || ev.Kind == nostr.KindOpenConversation {
 			return nil
 		}
 		h, _ := ev.Channel()
-		if ch, err = findJoined(ctx, r, h); err != nil {
+		if o.channel, err = findChannel(ctx, r, h); err != nil {
 			return err
 		}
-		return prepare(ctx, r, ch, ev)
+		if err := checkMembership(ctx, r, o.channel, ev.Kind); err != nil {
+			return err
+		}
+		if kind.IsMessage(ev.Kind) {
+			reach, err = names.CheckReach(ctx, r, h, ev.PubKey, ev.Content)
+			return err
+		}
+		last, err = prepare(ctx, r, ev)
+		return err
 	})
 	if err != nil {
 		return "", err
 	}
-	limited := s.limitMentions(ctx, community, ch, ev)
+	if reach.Problem != "" {
+		o.warn(warnMissed, reach.Problem)
+	}
+	if s.limitMentions(ctx, community, o.channel, ev, reach) {
+		o.warn(warnLimited, mentionsLimited)
+	}
 	post.Complete(ev)
+	if ev.Kind == nostr.KindMessageEdit {
+		if err := supersede(ev, last, s.Signer.Now().Unix()); err != nil {
+			return "", err
+		}
+	}
 	var with func(*txn.Tx, policy.Verdict) error
 	switch {
 	case ev.Kind == nostr.KindPutUser:
@@ -129,66 +151,78 @@ func (s *Server) Write(
 	case post != nil:
 		with = func(tx *txn.Tx, _ policy.Verdict) error { return post.Record(ctx, tx, ev) }
 	}
-	message, err := s.commit(ctx, community, ev, with)
-	if limited && err == nil {
-		return mentionsLimited, nil
-	}
-	return message, err
+	return s.commit(ctx, community, ev, with)
 }
 
-// findJoined returns the channel with the ID h, if the bot r.Actor is a member.
-func findJoined(ctx context.Context, r txn.Reader, h string) (destination, error) {
+// findChannel returns the channel with the ID h, if the bot r.Actor can see it.
+func findChannel(ctx context.Context, r txn.Reader, h string) (destination, error) {
 	if !nostr.ValidChannelID(h) {
 		return destination{}, errNoChannel
 	}
-	switch ch, err := sqlDestination(r.Community, r.Actor, h).One(ctx, r.Conn); {
-	case errors.Is(err, pgx.ErrNoRows):
+	ch, err := sqlDestination(r.Community, r.Actor, h).One(ctx, r.Conn)
+	if errors.Is(err, pgx.ErrNoRows) {
 		return ch, errNoChannel
-	case err != nil:
+	} else if err != nil {
 		return ch, fmt.Errorf("read channel: %w", err)
-	case !ch.Member:
-		return ch, errNotInChannel
-	default:
-		return ch, nil
 	}
+	return ch, nil
 }
 
-// prepare applies the rules that need no lock, and dates an edit.
-func prepare(ctx context.Context, r txn.Reader, ch destination, ev *nostr.Event) error {
-	if kind.IsMessage(ev.Kind) || ev.Kind == nostr.KindReaction {
+// checkMembership requires the bot to be in ch, unless the token in the origin of ctx may write an event of kind k from
+// outside. The commit then applies the channel's own rules for non-members.
+func checkMembership(ctx context.Context, r txn.Reader, ch destination, k nostr.Kind) error {
+	if ch.Member {
 		return nil
 	}
-	if ev.Kind == nostr.KindPutUser {
-		for tag := range ev.Tags.All("p") {
-			if len(tag) > 2 {
-				return errRole
+	if !hasText(k) && k != nostr.KindReaction && k != nostr.KindDeletion {
+		return errNotInChannel
+	}
+	public, err := sqlHasScope(r.Community, origin.From(ctx).Last().Credential, api.ScopeChatWritePublic).One(ctx, r.Conn)
+	if err != nil || !public {
+		return cmp.Or[error](err, errNotInChannel)
+	}
+	return nil
+}
+
+// prepare applies the rules that need no lock to an event that is no message. For an edit, it returns the previous one.
+func prepare(ctx context.Context, r txn.Reader, ev *nostr.Event) (last edit, err error) {
+	switch ev.Kind {
+	case nostr.KindReaction, nostr.KindPinMessage, nostr.KindUnpinMessage:
+		return last, nil
+	case nostr.KindPutUser:
+		if slices.ContainsFunc(ev.Tags, func(tag nostr.Tag) bool { return tag.Key() == "p" && len(tag) > 2 }) {
+			return last, errRole
+		}
+		return last, nil
+	case nostr.KindEditMetadata:
+		for _, tag := range ev.Tags {
+			if !slices.Contains([]string{"h", "nonce", "topic", "archived"}, tag.Key()) {
+				return last, errSettings
 			}
 		}
-		return nil
+		return last, nil
+	default:
+		target := policy.FirstReference(ev)
+		if target == nil || ev.Tags.Count("e") != 1 {
+			return last, fault.New(fault.Invalid, "the event must have one e tag")
+		}
+		if err := checkPosted(ctx, r, *target); err != nil || ev.Kind != nostr.KindMessageEdit {
+			return last, err
+		}
+		return latestEdit(ctx, r, *target)
 	}
-	target, err := checkPosted(ctx, r, ev)
-	if err != nil || ev.Kind != nostr.KindMessageEdit {
-		return err
-	}
-	args := editTimeArgs{Community: r.Community, Channel: ch.Key, Bot: r.Actor, Message: target, Time: ev.CreatedAt}
-	ev.CreatedAt, err = sqlEditTime(args).One(ctx, r.Conn)
-	return err
 }
 
-// checkPosted returns the one event that ev changes, if the token in the origin of ctx has posted it.
-func checkPosted(ctx context.Context, r txn.Reader, ev *nostr.Event) (nostr.ID, error) {
-	target := policy.FirstReference(ev)
-	if target == nil || ev.Tags.Count("e") != 1 {
-		return nostr.ID{}, fault.New(fault.Invalid, "the event must have one e tag")
-	}
-	stored, err := sqlOriginOf(r.Community, *target).One(ctx, r.Conn)
+// checkPosted requires the token in the origin of ctx to have posted an event that still exists.
+func checkPosted(ctx context.Context, r txn.Reader, id nostr.ID) error {
+	stored, err := sqlOriginOf(r.Community, id).One(ctx, r.Conn)
 	if err != nil {
-		return *target, fmt.Errorf("read origin: %w", err)
+		return fmt.Errorf("read origin: %w", err)
 	}
 	if by := stored.Last(); by.Means != origin.Token || by.Credential != origin.From(ctx).Last().Credential {
-		return *target, errNotPosted
+		return errNotPosted
 	}
-	return *target, nil
+	return nil
 }
 
 // checkInvite runs under the community lock, so no message can commit between it and the new members.

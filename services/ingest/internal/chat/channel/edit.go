@@ -1,6 +1,7 @@
 package channel
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -232,7 +233,16 @@ func editChannel(ctx context.Context, tx *txn.Tx, r *command.Registry, edit *Edi
 	if err != nil {
 		return policy.Verdict{}, err
 	}
-	if v, err := ch.permit(ctx, tx, stepup.None, edit.Authorize); err != nil || !v.Accepted() {
+	authorize := edit.Authorize
+	if ch.Creator == tx.Actor && isTrue(edit.Archived) && *edit == (Edit{Archived: edit.Archived}) {
+		// A bot is never an owner, and may still archive a channel that it created.
+		if bot, err := tx.IsBot(ctx, tx.Actor); err != nil {
+			return policy.Verdict{}, err
+		} else if bot && !ch.Archived {
+			authorize = func(ch *Channel) policy.Verdict { return cmp.Or(ch.CheckVisible(), ch.CheckPoster()) }
+		}
+	}
+	if v, err := ch.permit(ctx, tx, stepup.None, authorize); err != nil || !v.Accepted() {
 		return v, err
 	}
 	if ch.Private && isFalse(edit.Private) { // what others have read cannot be made private again

@@ -31,6 +31,7 @@ type listArgs struct {
 // empty, @handle selects one group and @channel the groups that are linked to a channel.
 var sqlList = stmt.Query[listArgs, api.Group](`
 SELECT g.handle, g.name, g.source, CASE WHEN viewer.guest THEN '' ELSE g.claim END AS claim,
+    CASE WHEN viewer.guest THEN '' ELSE coalesce(g.slack_id, '') END AS slack_id,
     CASE WHEN viewer.guest THEN 0 ELSE `+memberCount+` END AS member_count,
     own.joined
 FROM ingest.groups g
@@ -160,7 +161,7 @@ func (s *Store) Update(ctx context.Context, c httpapi.Caller, u api.GroupUpdate)
 		switch source, err := sourceOf(ctx, tx.Reader, handle); {
 		case err != nil:
 			return err
-		case source == api.SourceSCIM, source == api.SourceClaim && len(u.Add)+len(u.Remove) > 0:
+		case source == api.SourceSCIM && u.Name != "", source != api.SourceManual && len(u.Add)+len(u.Remove) > 0:
 			return errManaged
 		}
 		switch keys, err := sqlIneligible(tx.Community, u.Add).All(ctx, tx.Conn); {
@@ -169,6 +170,11 @@ func (s *Store) Update(ctx context.Context, c httpapi.Caller, u api.GroupUpdate)
 		case len(keys) > 0:
 			return fault.New(fault.Invalid, keys[0].String()+" is an agent or is not a member of the community").
 				WithCode(errcode.TargetNotPerson)
+		}
+		if u.SlackID != nil {
+			if err := setSlackID(ctx, tx, handle, *u.SlackID); err != nil {
+				return err
+			}
 		}
 		if u.Name != "" {
 			if err := Rename(ctx, tx, handle, u.Name); err != nil {

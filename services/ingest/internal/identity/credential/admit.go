@@ -26,7 +26,8 @@ func (s *Server) Admit(
 		return nil, err
 	}
 	if idempotencyKey != "" && kind.IsMessage(ev.Kind) {
-		if request, err = s.newRequest(ctx, r, t.ID, idempotencyKey); err != nil {
+		channel, _ := ev.Channel()
+		if request, err = s.newRequest(ctx, r, t.ID, channel, idempotencyKey); err != nil {
 			return nil, err
 		}
 	}

@@ -50,7 +50,8 @@ SELECT t.id, t.name, t.scopes, t.issued_by, `+IssuerLeft+` AS issuer_left, `+isS
     floor(extract(epoch FROM t.created_at))::bigint AS created_at,
     CASE WHEN t.expires_at < t.created_at + interval '100 years'
         THEN floor(extract(epoch FROM t.expires_at))::bigint ELSE 0 END AS expires_at,
-    coalesce(floor(extract(epoch FROM t.last_used_at))::bigint, 0) AS last_used_at
+    coalesce(floor(extract(epoch FROM t.last_used_at))::bigint, 0) AS last_used_at,
+    t.last_problem, coalesce(floor(extract(epoch FROM t.last_problem_at))::bigint, 0) AS last_problem_at
 FROM ingest.credentials t WHERE t.community_id = $1 AND t.issuer = $2 AND t.expires_at > now()
 ORDER BY t.created_at, t.id`, stmt.Uses("credentials_issuer"))
 

@@ -7,9 +7,12 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -35,6 +38,13 @@ VALUES (@community, @key, @event, now() + @window::interval)
 ON CONFLICT (community_id, key) DO UPDATE SET event_id = r.event_id
 RETURNING event_id`)
 
+var sqlMessageExists = stmt.Query2[tenant.ID, nostr.ID, bool](`
+SELECT EXISTS (SELECT FROM ingest.events_by_id($1, $2) AS e WHERE ` + access.Live("$1", "e", access.DatabaseTime) + `)`)
+
+var errFirstDeleted = fault.New(fault.NotFound,
+	"this request has already posted a message, which was deleted; use another idempotency key to post it again").
+	WithCode(errcode.TargetEventNotFound)
+
 var sqlPruneRequests = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.message_requests WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.message_requests WHERE expires_at < $1 ORDER BY expires_at LIMIT $2
@@ -57,15 +67,16 @@ type Request struct {
 	createdAt  int64
 }
 
-// newRequest returns the request with an idempotency key from the credential with the given ID.
-func (s *Server) newRequest(ctx context.Context, r txn.Reader, id, key string) (*Request, error) {
+// newRequest returns the request with an idempotency key from the credential with the given ID. Each channel has its
+// own keys, so that a script which uses one key for several channels loses no message.
+func (s *Server) newRequest(ctx context.Context, r txn.Reader, id, channel, key string) (*Request, error) {
 	last, err := sqlLastMessageAt(r.Community, id).One(ctx, r.Conn)
 	if err != nil {
 		return nil, fmt.Errorf("read the time of the last message: %w", err)
 	}
 	return &Request{
 		credential: id,
-		key:        sha256.Sum256([]byte(id + ":" + key)),
+		key:        sha256.Sum256([]byte(id + ":" + channel + ":" + key)),
 		createdAt:  nostr.NextMessageTime(last, s.Now().Unix()),
 	}, nil
 }
@@ -79,7 +90,7 @@ func (q *Request) Complete(ev *nostr.Event) {
 }
 
 // Record uses up the request's key. It must run in the transaction that stores ev, so that a failed request can be
-// retried. If the key belongs to another message, Record returns a *RepeatedError.
+// retried. If the key belongs to another message, Record returns a *RepeatedError, or a fault if that was deleted.
 func (q *Request) Record(ctx context.Context, tx *txn.Tx, ev *nostr.Event) error {
 	if q == nil {
 		return nil
@@ -91,10 +102,16 @@ func (q *Request) Record(ctx context.Context, tx *txn.Tx, ev *nostr.Event) error
 	if err != nil {
 		return fmt.Errorf("record the request: %w", err)
 	}
-	if first != ev.ID {
-		return &RepeatedError{First: first}
+	if first == ev.ID {
+		return nil
 	}
-	return nil
+	switch exists, err := sqlMessageExists(tx.Community, first).One(ctx, tx.Conn); {
+	case err != nil:
+		return fmt.Errorf("find the first message: %w", err)
+	case !exists:
+		return errFirstDeleted
+	}
+	return &RepeatedError{First: first}
 }
 
 // PruneRequests deletes up to limit idempotency keys that expired before the given time, and returns their number.

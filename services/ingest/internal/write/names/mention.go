@@ -38,12 +38,17 @@ func Mentioned(
 	return mention.Find(text, keysByName), mention.Missed(text, keysByName), err
 }
 
-// membersNamed returns by name the members of a channel whom text can mean by an @Name.
-func membersNamed(ctx context.Context, r txn.Reader, channel int64, text string) (map[string][]nostr.PubKey, error) {
-	var skeletons [][]byte
+// skeletonsIn returns the skeletons of the names that text can mention.
+func skeletonsIn(text string) (skeletons [][]byte) {
 	for _, candidate := range slices.Concat(mention.Candidates(text)...) {
 		skeletons = append(skeletons, skeleton(clean(candidate)))
 	}
+	return skeletons
+}
+
+// membersNamed returns by name the members of a channel whom text can mean by an @Name.
+func membersNamed(ctx context.Context, r txn.Reader, channel int64, text string) (map[string][]nostr.PubKey, error) {
+	skeletons := skeletonsIn(text)
 	keysByName := map[string][]nostr.PubKey{}
 	if len(skeletons) == 0 {
 		return keysByName, nil

@@ -7,17 +7,22 @@ import (
 	"fmt"
 	"time"
 
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
+
 	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
-// Signer is safe for concurrent use. All fields are required.
+// Signer is safe for concurrent use. All fields but Observe are required.
 type Signer struct {
 	DB     *events.Store
 	Limits policy.Limits
@@ -26,6 +31,8 @@ type Signer struct {
 	MaxBytes func() int
 	// Submit passes an event through the queue that a client's event of its kind takes.
 	Submit func(context.Context, *policy.ValidatedEvent) policy.Verdict
+	// Observe receives each verdict of Publish. The event is nil if it failed the checks.
+	Observe func(context.Context, *policy.ValidatedEvent, policy.Verdict, time.Duration)
 }
 
 // Write is an event to publish for someone else.
@@ -49,7 +56,12 @@ type Write struct {
 // Publish signs, checks and commits an event, and returns the text of the OK message. A duplicate succeeds. The error
 // for a rejection is a fault, which wraps a *txn.RejectedError unless a retry could succeed.
 func (s *Signer) Publish(ctx context.Context, w Write) (string, error) {
+	start := time.Now()
 	ve, v := s.Prepare(w)
+	if v.Accepted() && kind.IsMessage(w.Event.Kind) { // the trace continues with the delivery
+		trace.SpanFromContext(ctx).SetAttributes(attribute.String(telemetry.KeyEventID, w.Event.ID.String()))
+		ve.Traceparent = telemetry.TraceParent(ctx)
+	}
 	switch {
 	case !v.Accepted():
 	case w.With == nil:
@@ -59,6 +71,9 @@ func (s *Signer) Publish(ctx context.Context, w Write) (string, error) {
 		if v, err = s.DB.CommitWith(ctx, ve, w.With); err != nil {
 			return "", err
 		}
+	}
+	if s.Observe != nil {
+		s.Observe(ctx, ve, v, time.Since(start))
 	}
 	switch {
 	case fault.Succeeded(v.Reason):
