@@ -95,6 +95,19 @@ func cutWord(text string) (word, rest string) {
 	return text, ""
 }
 
+// quoted matches an argument in double quotes, which a phone's keyboard may have curled.
+var quoted = regexp.MustCompile(`(?s)^["“](.*?)["”](?:[\s\pZ]|$)`)
+
+// cutArgument splits text, which has no space at its ends, after a word or a quotation. ok is false if a quotation does
+// not end.
+func cutArgument(text string) (argument, rest string, ok bool) {
+	if m := quoted.FindStringSubmatch(text); m != nil {
+		return m[1], strings.TrimSpace(text[len(m[0]):]), true
+	}
+	argument, rest = cutWord(text)
+	return argument, rest, strings.IndexAny(text, `"“`) != 0
+}
+
 // IsCalledBy reports whether d is a command, and a message's text starts with its name. Case does not matter there.
 func (d *Definition) IsCalledBy(text string) bool {
 	word, _ := cutWord(text)
@@ -108,12 +121,14 @@ func (d *Definition) ReadArguments(text string) (map[string]string, error) {
 	_, text = cutWord(text)
 	inputs := map[string]string{}
 	for _, a := range d.Command.Arguments {
-		word, rest := cutWord(text)
+		word, rest, closed := cutArgument(text)
 		if a.Rest {
 			word = text
 			rest = ""
 		}
 		switch {
+		case !closed && !a.Rest:
+			return nil, fmt.Errorf("%s has no closing quote", a.Name)
 		case word == "" && !a.Optional:
 			return nil, fmt.Errorf("%s is missing", a.Name)
 		case word != "" && a.Values != nil && !slices.Contains(a.Values, word):

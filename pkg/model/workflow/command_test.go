@@ -44,6 +44,25 @@ func TestCommand_ReadsArguments(t *testing.T) {
 	require.ErrorContains(t, err, "too many")
 }
 
+func TestCommand_ReadsQuotedArguments(t *testing.T) {
+	d, err := parseCommand("command: page, arguments: [{name: team}, {name: note, optional: true, rest: true}]")
+	require.NoError(t, err)
+	for text, want := range map[string][2]string{
+		`/page "db team" disk full`:  {"db team", "disk full"},
+		`/page “db team”`:            {"db team", ""},
+		`/page db "disk" is "full`:   {"db", `"disk" is "full`},
+		`/page "a 5"-disk" it's out`: {`a 5"-disk`, "it's out"},
+	} {
+		inputs, err := d.ReadArguments(text)
+		require.NoError(t, err, text)
+		require.Equal(t, want, [2]string{inputs["team"], inputs["note"]})
+	}
+	_, err = d.ReadArguments(`/page "db team disk full`)
+	require.EqualError(t, err, "team has no closing quote")
+	_, err = d.ReadArguments(`/page "" disk full`)
+	require.EqualError(t, err, "team is missing")
+}
+
 func TestCommand_LosesNoWord(t *testing.T) {
 	d, err := parseCommand(deployTrigger)
 	require.NoError(t, err)

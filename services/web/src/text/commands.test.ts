@@ -30,6 +30,13 @@ test("arguments are checked", () => {
   assert.ok(!hasValidArguments(status, "/status now"));
 });
 
+test("an argument can be quoted", () => {
+  for (const text of ['/deploy "api" "1.5 beta"', "/deploy api “1.5 beta”", '/deploy api 1 "a note'])
+    assert.ok(hasValidArguments(deploy, text), text);
+  for (const text of ['/deploy api "1.5 beta', '/deploy api ""', '/deploy "api web" 1'])
+    assert.ok(!hasValidArguments(deploy, text), text);
+});
+
 test("names and values are completed", () => {
   const texts = (head: string) => completeCommand(commands, head).options.map(({ text }) => text);
   assert.deepEqual(texts("/"), ["/deploy", "/status"]);

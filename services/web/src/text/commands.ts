@@ -16,19 +16,25 @@ export function calledIn(commands: Command[], text: string): Command | undefined
   return commands.find(({ name }) => name === called);
 }
 
+/** Matches an argument: text in straight or curled double quotes, or else a word. */
+const argumentPattern = /["“](?<quoted>.*?)["”](?=\s|$)|\S+/gs;
+
 /** Reports whether the words after the command's name are valid arguments. */
 export function hasValidArguments(command: Command, text: string): boolean {
-  const words = text.trim().split(/\s+/).slice(1);
-  if (words.length > command.arguments.length && !command.arguments.at(-1)?.rest) return false;
-  return command.arguments.every(({ values, optional }, index) => {
-    const word = words[index];
-    return word === undefined ? Boolean(optional) : !values || values.includes(word);
+  const given = [...text.matchAll(argumentPattern)].slice(1);
+  if (given.length > command.arguments.length && !command.arguments.at(-1)?.rest) return false;
+  return command.arguments.every(({ values, optional, rest }, index) => {
+    const typed = given[index]?.[0] ?? "";
+    const quoted = rest ? undefined : given[index]?.groups?.quoted;
+    if (!rest && quoted === undefined && /^["“]/.test(typed)) return false; // the quotation does not end
+    const value = quoted ?? typed;
+    return value === "" ? Boolean(optional) : !values || values.includes(value);
   });
 }
 
 /** Returns the unfinished word at the end of head, and the names or values that it can become. */
 export function completeCommand(commands: Command[], head: string) {
-  const words = head.split(/\s+/);
+  const words = head.replace(argumentPattern, (argument) => argument.replace(/\s/g, "_")).split(/\s+/);
   const typed = words.at(-1) ?? "";
   const start = nameIn(words[0]);
   if (words.length === 1) {
