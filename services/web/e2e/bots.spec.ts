@@ -2,6 +2,7 @@ import { expect } from "@playwright/test";
 import { Kind } from "../src/relay/events";
 import {
   abandonDialog,
+  act,
   button,
   chooseFromMenu,
   field,
@@ -67,4 +68,10 @@ test("an admin creates a bot, and moves a webhook and a workflow to it", async (
 
   await owner.callWebhook(`${baseUrl}chat.postMessage`, { token, channel: "#deploys", text: "Shipped" });
   await expect(message(page, "Shipped")).toContainText(/^Deploy\s*Bot/);
+  await act(message(page, "Shipped"), "Reply in thread");
+  await expect(page.getByText(/Deploy.* is a bot, and cannot read replies/)).toBeVisible();
+
+  await owner.callWebhook(`${baseUrl}chat.postMessage`, { token, channel: "#deploys", text: "@nobody" });
+  await openAdmin(page, "Bots");
+  await expect(section).toContainText(/#deploys.*Last problem.*@nobody/);
 });

@@ -16,6 +16,7 @@ const refresh = () => reload("GET /api/bots");
 
 /** The scopes that a token can have besides posting, with their labels. */
 const scopes = () => ({
+  "chat:write.public": t("Post in open channels without being added"),
   "channels:write": t("Create channels and add people"),
   "users:lookup": t("Find people by email address"),
 });
@@ -24,6 +25,13 @@ const scopes = () => ({
 function describeScopes(token: BotToken) {
   const labels: Record<string, string> = { bot: t("Post messages"), ...scopes() };
   return joinNames(token.scopes.map((scope) => labels[scope] ?? scope));
+}
+
+/** Names the channels of a bot that the admin can see, and counts the others. */
+function describeChannels({ channels = [], hidden_channels: count }: Bot) {
+  const names = channels.map(({ name }) => `#${name}`);
+  if (count) names.push(t("{count, plural, one {# private channel} other {# private channels}}", { count }));
+  return names.length > 0 ? t("In {channels}", { channels: joinNames(names) }) : t("In no channel");
 }
 
 export function Bots() {
@@ -69,6 +77,9 @@ function BotSection({ bot }: { bot: Bot }) {
           </Button>
         </Group>
       </Group>
+      <Text size="sm" c="dimmed">
+        {describeChannels(bot)}
+      </Text>
       {bot.tokens.length > 0 && <Tokens bot={bot} />}
     </Stack>
   );
@@ -93,6 +104,14 @@ function Tokens({ bot }: { bot: Bot }) {
             {token.expires_at && (
               <Text size="xs" c="dimmed">
                 {t("Expires {time}", { time: formatDateTime(token.expires_at) })}
+              </Text>
+            )}
+            {token.last_problem && token.last_problem_at && (
+              <Text size="xs" data-tone="warn" style={{ whiteSpace: "normal" }}>
+                {t("Last problem, {time}: {problem}", {
+                  time: formatDateTime(token.last_problem_at),
+                  problem: token.last_problem,
+                })}
               </Text>
             )}
           </div>

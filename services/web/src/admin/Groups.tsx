@@ -96,6 +96,7 @@ const GroupTable = ({ groups, isOwner }: { groups: UserGroup[]; isOwner: boolean
         <Menu.Dropdown>
           <Menu.Item onClick={() => openMembers(group)}>{t("Members")}</Menu.Item>
           {group.source !== "scim" && <Menu.Item onClick={() => openRename(group)}>{t("Rename")}</Menu.Item>}
+          <Menu.Item onClick={() => openSlackId(group)}>{t("Slack ID")}</Menu.Item>
           {(isOwner || group.source === "manual") && (
             <Menu.Item data-tone="bad" onClick={() => confirmDelete(group)}>
               {t("Delete")}
@@ -155,6 +156,25 @@ function openRename({ handle, name }: UserGroup) {
     ),
     submit: t("Rename"),
     onSubmit: (field) => updateGroup(handle, { name: field("name") }),
+  });
+}
+
+function openSlackId({ handle, slack_id }: UserGroup) {
+  openForm({
+    title: `@${handle}`,
+    body: (
+      <TextInput
+        name="id"
+        label={t("Slack ID")}
+        description={t("Bots and webhooks can mention the group by the ID that it had in Slack.")}
+        placeholder="S0614TZR7"
+        pattern="S[A-Z0-9]{1,31}"
+        defaultValue={slack_id}
+        data-autofocus
+      />
+    ),
+    submit: t("Save"),
+    onSubmit: (field) => updateGroup(handle, { slack_id: field("id") }),
   });
 }
 

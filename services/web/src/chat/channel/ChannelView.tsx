@@ -85,6 +85,7 @@ export function ChannelView({ id, thread, message }: ChannelViewProps) {
 function Thread({ channel, thread, message }: { channel: Channel; thread: string; message?: string }) {
   // The relay keeps a position only in a thread that has replies.
   const [hasReplies, setHasReplies] = useState(false);
+  const [starter, setStarter] = useState<string>();
   return (
     <section className="pane thread" aria-label={t("Thread")}>
       <header className="pane-header">
@@ -97,11 +98,17 @@ function Thread({ channel, thread, message }: { channel: Channel; thread: string
         <IconButton icon={X} label={t("Close thread")} onClick={() => showScope(channel.id)} />
       </header>
       <Boundary>
-        <MessageList channel={channel} thread={thread} target={message} onReplies={setHasReplies} />
+        <MessageList
+          channel={channel}
+          thread={thread}
+          target={message}
+          onReplies={setHasReplies}
+          onStarter={setStarter}
+        />
       </Boundary>
       <AgentWork channel={channel.id} thread={thread} />
       <Boundary inline>
-        <Audience channel={channel} inPage>
+        <Audience channel={channel} starter={starter} inPage>
           <Composer channel={channel} thread={thread} />
         </Audience>
       </Boundary>

@@ -51,16 +51,20 @@ interface ListProps {
   openThread?: string;
   /** Reports whether a thread has replies. */
   onReplies?(any: boolean): void;
+  /** Reports who has signed a thread's first message. */
+  onStarter?(pubkey?: string): void;
 }
 
 /** The messages of a channel or thread. Only rows near the viewport are in the DOM. */
 export function MessageList(props: ListProps) {
-  const { channel, thread, target, onReplies } = props;
+  const { channel, thread, target, onReplies, onStarter } = props;
   const view = useHistory(channel.id, thread, target);
   usePageCards(view.history.scope, view.rows);
   useEffect(() => show({ channel: channel.id, thread }), [channel.id, thread]);
   const hasReplies = view.rows.some(({ id }) => id !== thread);
   useEffect(() => onReplies?.(hasReplies), [onReplies, hasReplies]);
+  const starter = view.rows.find(({ id }) => id === thread)?.pubkey;
+  useEffect(() => onStarter?.(starter), [onStarter, starter]);
   const empty = thread ? (
     <Empty icon={MessagesSquare} title={t("This message was deleted")} />
   ) : (

@@ -11,12 +11,16 @@ interface AudienceProps extends PropsWithChildren {
   channel: Channel;
   /** The screen also loads a page of the channel, which has its people's standing. */
   inPage?: boolean;
+  /** The author of the message that the text replies to. */
+  starter?: string;
 }
 
 /** Says above an editor that guests will read the text, or who will not. It omits the editor if nobody will. */
-export function Audience({ channel, inPage, children }: AudienceProps) {
+export function Audience({ channel, inPage, starter, children }: AudienceProps) {
   useCurrentStanding(channel.peers, { inPage });
   const peers = useProfiles(channel.peers);
+  const starters = useProfiles(starter ? [starter] : []);
+  const bot = [...starters, ...peers].find(({ shown }) => shown?.bot);
   const isGuest = useIsGuest();
   const left = peers.filter(({ shown }) => shown?.standing === "deactivated");
   const isAlone = left.length > 0 && left.length === peers.length;
@@ -39,6 +43,11 @@ export function Audience({ channel, inPage, children }: AudienceProps) {
               ),
             },
           )}
+        </Text>
+      )}
+      {bot && !isAlone && !channel.archived && (
+        <Text size="xs" c="dimmed" px="xl" pb={4}>
+          {tRich("{name} is a bot, and cannot read replies.", { name: <Name pubkey={bot.pubkey} bare /> })}
         </Text>
       )}
       {hasGuests && !isGuest && !channel.archived && (
