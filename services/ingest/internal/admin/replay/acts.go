@@ -99,7 +99,7 @@ func (r Replayer) Repeaters() map[journal.Kind]Repeater {
 		journal.Unlink: func(ctx context.Context, tx *txn.Tx, a journal.Act) error {
 			return groups.RepeatUnlinking(ctx, tx, a.Target, a.Scope)
 		},
-		journal.DeleteGroup: onTarget(groups.Drop),
+		journal.DeleteGroup: onTarget(groups.RepeatDeletion),
 
 		journal.RevokeAgent:  onKey(revokeAgent),
 		journal.Unprompt:     agents.RepeatUnprompting,

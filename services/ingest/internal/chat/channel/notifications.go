@@ -61,10 +61,8 @@ WHERE taken.added = (`+access.InChannel("$1", "taken.channel_id", "taken.pubkey"
 // event of their own, so Notify leaves more than MaxNotified of them to Store.SendNotifications. Access never
 // depends on these events.
 func Notify(ctx context.Context, tx *txn.Tx, ch *Channel, added, removed []nostr.PubKey) error {
-	if tx.Key != nil && len(added)+len(removed) > MaxNotified {
-		return tx.Run(ctx, "queue notifications", sqlQueueNotifications(queueNotificationsArgs{
-			Community: tx.Community, ChannelID: ch.ID, Actor: tx.Actor, Added: added, Removed: removed,
-		}))
+	if len(added)+len(removed) > MaxNotified {
+		return NotifyLater(ctx, tx, ch, added, removed)
 	}
 	for _, key := range removed {
 		notify(tx, ch, nostr.KindMemberRemoved, key)
@@ -73,6 +71,16 @@ func Notify(ctx context.Context, tx *txn.Tx, ch *Channel, added, removed []nostr
 		notify(tx, ch, nostr.KindMemberAdded, key)
 	}
 	return nil
+}
+
+// NotifyLater is like Notify, but leaves all of the events to Store.SendNotifications.
+func NotifyLater(ctx context.Context, tx *txn.Tx, ch *Channel, added, removed []nostr.PubKey) error {
+	if tx.Key == nil {
+		return nil
+	}
+	return tx.Run(ctx, "queue notifications", sqlQueueNotifications(queueNotificationsArgs{
+		Community: tx.Community, ChannelID: ch.ID, Actor: tx.Actor, Added: added, Removed: removed,
+	}))
 }
 
 // SendNotifications signs one page of queued notifications in each of up to limit communities. It returns the

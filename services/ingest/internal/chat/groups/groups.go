@@ -1,7 +1,7 @@
 // Package groups stores groups of users, and copies each group's members to its linked channels
 // (ADR 109).
 //
-// A function that takes a txn.Tx requires the community lock and authorizes nobody. It only queues
+// A function that takes a txn.Tx requires the community lock and authorizes nobody. It queues
 // the affected channels, so call Store.Settle after the commit.
 package groups
 
@@ -94,13 +94,14 @@ type queueLinkedArgs struct {
 	Handle        string
 	Keys          [][]byte
 	MaxQueuedKeys int
+	Removing      bool
 }
 
 // sqlQueueLinked queues users @keys, or everybody if that is NULL, in the channels that a group is
 // linked to.
 var sqlQueueLinked = stmt.Exec[queueLinkedArgs](`
-INSERT INTO ingest.group_syncs AS s (community_id, channel_id, pubkeys)
-SELECT community_id, channel_id, @keys::bytea[] FROM ingest.group_channels WHERE handle = @handle
+INSERT INTO ingest.group_syncs AS s (community_id, channel_id, pubkeys, removing)
+SELECT community_id, channel_id, @keys::bytea[], @removing FROM ingest.group_channels WHERE handle = @handle
     AND community_id = @community
 `+mergeQueued, stmt.Uses("group_channels_handle"))
 
@@ -185,7 +186,7 @@ func Rename(ctx context.Context, tx *txn.Tx, handle, name string) error {
 
 // Drop deletes a group and its links.
 func Drop(ctx context.Context, tx *txn.Tx, handle string) error {
-	if err := queueLinked(ctx, tx, handle, nil); err != nil {
+	if err := queueLinked(ctx, tx, handle, nil, true); err != nil {
 		return err
 	}
 	tx.Audit(audit.GroupDeleted, object(handle))
@@ -220,7 +221,8 @@ func addBy(ctx context.Context, tx *txn.Tx, handle string, keys [][]byte, modera
 	return recordChange(ctx, tx, audit.GroupMemberAdded, handle, added)
 }
 
-// Remove removes users from a group.
+// Remove removes users from a group. Up to api.MaxGroupChanges of them also leave its channels in tx, so first make
+// the additions that can keep them there.
 func Remove(ctx context.Context, tx *txn.Tx, handle string, keys [][]byte) error {
 	if len(keys) == 0 {
 		return nil
@@ -248,16 +250,24 @@ func recordChange(ctx context.Context, tx *txn.Tx, action audit.Action, handle s
 			tx.Audit(action, audit.User(key).With("group", handle))
 		}
 	}
-	return queueLinked(ctx, tx, handle, nostr.ByteSlices(keys))
+	list := nostr.ByteSlices(keys)
+	if action != audit.GroupMemberRemoved || len(keys) > api.MaxGroupChanges {
+		return queueLinked(ctx, tx, handle, list, action == audit.GroupMemberRemoved)
+	}
+	if err := queueLinked(ctx, tx, handle, list, false); err != nil {
+		return err
+	}
+	return removeNow(ctx, tx, handle, list)
 }
 
-// queueLinked queues users, or everybody if keys is nil, in the channels that a group is linked to.
-func queueLinked(ctx context.Context, tx *txn.Tx, handle string, keys [][]byte) error {
+// queueLinked queues users, or everybody if keys is nil, in the channels that a group is linked to. removing is
+// as in work.
+func queueLinked(ctx context.Context, tx *txn.Tx, handle string, keys [][]byte, removing bool) error {
 	if len(keys) > maxQueuedKeys {
 		keys = nil
 	}
 	return tx.Run(ctx, "queue linked channels", sqlQueueLinked(queueLinkedArgs{
-		Community: tx.Community, Handle: handle, Keys: keys, MaxQueuedKeys: maxQueuedKeys,
+		Community: tx.Community, Handle: handle, Keys: keys, MaxQueuedKeys: maxQueuedKeys, Removing: removing,
 	}))
 }
 
@@ -268,7 +278,7 @@ func Resume(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 		return fmt.Errorf("read user's groups: %w", err)
 	}
 	for _, handle := range handles {
-		if err := queueLinked(ctx, tx, handle, [][]byte{key[:]}); err != nil {
+		if err := queueLinked(ctx, tx, handle, [][]byte{key[:]}, false); err != nil {
 			return err
 		}
 	}

@@ -51,17 +51,10 @@ ON CONFLICT DO NOTHING`)
 var sqlUnlink = stmt.Exec3[tenant.ID, int64, string](`
 DELETE FROM ingest.group_channels WHERE community_id = $1 AND channel_id = $2 AND handle = $3`)
 
-type queueChannelArgs struct {
-	Community     tenant.ID
-	ChannelID     int64
-	Keys          [][]byte
-	MaxQueuedKeys int
-}
-
-// sqlQueueChannel queues users @keys, or everybody if that is NULL.
-var sqlQueueChannel = stmt.Exec[queueChannelArgs](`
-INSERT INTO ingest.group_syncs AS s (community_id, channel_id, pubkeys) VALUES (@community, @channel_id, @keys)
-` + mergeQueued)
+// sqlQueueChannel queues everybody.
+var sqlQueueChannel = stmt.Exec2[tenant.ID, int64](`
+INSERT INTO ingest.group_syncs (community_id, channel_id, removing) VALUES ($1, $2, true)
+ON CONFLICT (community_id, channel_id) DO UPDATE SET pubkeys = NULL, removing = true`)
 
 var (
 	errNoChannel  = fault.New(fault.NotFound, "channel not found")
@@ -137,9 +130,7 @@ func (s *Store) manage(
 		if err := fn(tx, ch); err != nil {
 			return err
 		}
-		return tx.Run(ctx, "queue channel", sqlQueueChannel(queueChannelArgs{
-			Community: tx.Community, ChannelID: ch.ID, Keys: nil, MaxQueuedKeys: maxQueuedKeys,
-		}))
+		return tx.Run(ctx, "queue channel", sqlQueueChannel(tx.Community, ch.ID))
 	})
 	if err != nil {
 		return err

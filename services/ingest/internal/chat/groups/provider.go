@@ -15,7 +15,7 @@ type providerChange struct {
 	Member bool
 }
 
-// sqlProviderChanges returns the provider's groups that user $2 must join or leave.
+// sqlProviderChanges returns the provider's groups that user $2 must join, and then those to leave.
 var sqlProviderChanges = stmt.Query2[tenant.ID, nostr.PubKey, providerChange](`
 SELECT g.handle, wanted.member FROM ingest.groups g
 JOIN ingest.people p ON p.pubkey = $2 AND p.community_id = $1
@@ -23,7 +23,8 @@ CROSS JOIN LATERAL (SELECT CASE WHEN g.source = 'claim' THEN g.claim = ANY (p.gr
     ELSE p.user_name IS NOT NULL AND EXISTS (SELECT FROM ingest.scim_members_by_key($1, g.handle, p.id))
     END) AS wanted (member)
 WHERE g.community_id = $1 AND g.source <> 'manual'
-    AND wanted.member <> EXISTS (SELECT FROM ingest.group_members_by_key($1, g.handle, $2))`,
+    AND wanted.member <> EXISTS (SELECT FROM ingest.group_members_by_key($1, g.handle, $2))
+ORDER BY wanted.member DESC`,
 	stmt.ScansCommunity("groups"))
 
 // sqlClaimants returns the keys of the current provider's people who have claim value $2.
@@ -34,7 +35,7 @@ WHERE p.community_id = $1 AND public.whole_community(p.community_id) AND $2 = AN
 	stmt.ScansCommunity("people"))
 
 // FollowProvider gives a person's key exactly the claim and SCIM groups that the provider has named.
-// The background job updates the channels after the commit.
+// The key loses its channels in tx. The background job adds it to others after the commit.
 func (s *Store) FollowProvider(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 	changes, err := sqlProviderChanges(tx.Community, key).All(ctx, tx.Conn)
 	if err != nil {

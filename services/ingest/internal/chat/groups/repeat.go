@@ -29,7 +29,16 @@ func RepeatUnlinking(ctx context.Context, tx *txn.Tx, handle, h string) error {
 	if err := tx.Run(ctx, "unlink group", sqlUnlink(tx.Community, ch.ID, handle)); err != nil {
 		return err
 	}
-	return tx.Run(ctx, "queue channel", sqlQueueChannel(queueChannelArgs{
-		Community: tx.Community, ChannelID: ch.ID, MaxQueuedKeys: maxQueuedKeys,
-	}))
+	if err := tx.Run(ctx, "queue channel", sqlQueueChannel(tx.Community, ch.ID)); err != nil {
+		return err
+	}
+	return finishRemovals(ctx, tx)
+}
+
+// RepeatDeletion repeats a Drop that a restored database has lost. It requires the community lock.
+func RepeatDeletion(ctx context.Context, tx *txn.Tx, handle string) error {
+	if err := Drop(ctx, tx, handle); err != nil {
+		return err
+	}
+	return finishRemovals(ctx, tx)
 }

@@ -3,6 +3,7 @@ package groups
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -79,7 +80,7 @@ type Store struct {
 	DB *events.Store
 	// Wake makes the background job call Sweep soon. Required.
 	Wake func()
-	// Observe receives the numbers of channel memberships that a transaction added and removed. Required.
+	// Observe receives the numbers of channel memberships that an announced change has added and removed. Required.
 	Observe func(ctx context.Context, added, removed int)
 }
 
@@ -206,8 +207,10 @@ func (s *Store) Delete(ctx context.Context, c httpapi.Caller, in api.GroupRef) (
 // moderate runs fn under the community lock if the caller is a moderator, and then updates the
 // channels.
 func (s *Store) moderate(ctx context.Context, c httpapi.Caller, fn func(*txn.Tx) error) error {
-	if _, err := membership.AsModerator(ctx, s.DB, c.Community, c.PubKey, stepup.None, fn); err != nil {
+	_, err := membership.AsModerator(ctx, s.DB, c.Community, c.PubKey, stepup.None, fn)
+	if err != nil && !errors.Is(err, errNotFound) {
 		return err
 	}
-	return s.Settle(ctx, c.Community)
+	// A client that repeats a deletion takes "not found" for success, although the first can still be in progress.
+	return cmp.Or(s.Settle(ctx, c.Community), err)
 }

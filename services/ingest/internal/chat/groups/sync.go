@@ -3,7 +3,6 @@ package groups
 import (
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -26,7 +25,7 @@ const (
 	syncPage = 500
 	// maxQueuedKeys is the maximum number of users who are queued in a channel. Beyond it, all are compared.
 	maxQueuedKeys = syncPage
-	// settleTime is how long a request keeps updating channels before it leaves the rest to Sweep.
+	// settleTime is how long a request keeps adding members and announcing changes before it leaves that to Sweep.
 	settleTime = 3 * time.Second
 )
 
@@ -43,7 +42,7 @@ const isGranted = `EXISTS (SELECT FROM ingest.group_grants_by_key(@community, @c
 // Adds to a queued row s. More than @max_queued_keys users stand for everybody.
 const mergeQueued = `ON CONFLICT (community_id, channel_id) DO UPDATE SET pubkeys = CASE
     WHEN cardinality(s.pubkeys) + cardinality(excluded.pubkeys) <= @max_queued_keys
-        THEN s.pubkeys || excluded.pubkeys END`
+        THEN s.pubkeys || excluded.pubkeys END, removing = s.removing OR excluded.removing`
 
 // sqlQueuedCommunities skips communities that are being deleted.
 var sqlQueuedCommunities = stmt.Query1[int, tenant.ID](`
@@ -51,8 +50,11 @@ SELECT s.community_id FROM ingest.group_syncs s
 WHERE EXISTS (SELECT FROM ingest.communities_by_id(s.community_id) AS c WHERE c.deleting_at IS NULL)
 GROUP BY s.community_id ORDER BY min(s.queued_at) LIMIT $1`, stmt.Scans("group_syncs"))
 
-var sqlIsQueued = stmt.Query1[tenant.ID, bool](`
-SELECT EXISTS (SELECT FROM ingest.group_syncs WHERE community_id = $1)`, stmt.ScansCommunity("group_syncs"))
+type backlog struct{ Queued, Removing bool }
+
+var sqlBacklog = stmt.Query1[tenant.ID, backlog](`
+SELECT count(*) > 0 AS queued, bool_or(removing) IS TRUE AS removing FROM ingest.group_syncs WHERE community_id = $1`,
+	stmt.ScansCommunity("group_syncs"))
 
 // work is what remains to be done in a channel.
 type work struct {
@@ -63,6 +65,8 @@ type work struct {
 	// LastKey is the position of that pass. It is empty at its start, and nil if there is none.
 	LastKey []byte
 	Tally   string
+	// Removing is true while some of those users may still have to leave.
+	Removing bool
 }
 
 // sqlDequeue takes the channel that has waited longest.
@@ -71,7 +75,7 @@ DELETE FROM ingest.group_syncs s
 WHERE s.community_id = $1
     AND s.channel_id = (SELECT channel_id FROM ingest.group_syncs WHERE community_id = $1 ORDER BY queued_at LIMIT 1)
 RETURNING (SELECT ch.h FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = s.channel_id) AS h, s.pubkeys,
-    s.last_key, coalesce(s.tally::text, '{}') AS tally`, stmt.ScansCommunity("group_syncs"))
+    s.last_key, coalesce(s.tally::text, '{}') AS tally, s.removing`, stmt.ScansCommunity("group_syncs"))
 
 type requeueArgs struct {
 	Community tenant.ID
@@ -79,38 +83,12 @@ type requeueArgs struct {
 	Keys      [][]byte
 	LastKey   []byte
 	Tally     string
+	Removing  bool
 }
 
 var sqlRequeue = stmt.Exec[requeueArgs](`
-INSERT INTO ingest.group_syncs (community_id, channel_id, pubkeys, last_key, tally)
-VALUES (@community, @channel_id, @keys, @last_key, @tally::text::jsonb)`)
-
-type endGrantsArgs struct {
-	grantArgs
-	Limit int
-}
-
-// Among users @keys, or everybody if that is NULL, deletes up to @limit grants that no link calls for.
-var sqlEndGrants = stmt.Query[endGrantsArgs, nostr.PubKey](`
-DELETE FROM ingest.group_grants WHERE community_id = @community AND channel_id = @channel_id AND pubkey = ANY (ARRAY(
-    SELECT q.pubkey FROM (
-        SELECT DISTINCT q.pubkey FROM unnest(@keys::bytea[]) AS q (pubkey) WHERE `+isGranted+`
-        UNION ALL SELECT pubkey FROM ingest.group_grants WHERE community_id = @community AND channel_id = @channel_id
-            AND @keys IS NULL
-    ) AS q
-    WHERE NOT EXISTS (SELECT `+fromEntitled+`)
-    LIMIT @limit))
-RETURNING pubkey`, stmt.Uses("group_channels_pkey", "group_grants_pkey"))
-
-// sqlLeaving returns those of users $3 whom a link added. An owner stays unless another one does.
-var sqlLeaving = stmt.Query3[tenant.ID, int64, []nostr.PubKey, nostr.PubKey](`
-SELECT m.pubkey FROM unnest($3::bytea[]) AS q (pubkey)
-CROSS JOIN ingest.channel_members_by_key($1, $2, q.pubkey) AS m
-WHERE m.from_group AND (m.role <> 'owner' OR EXISTS (SELECT FROM ingest.channel_members o
-    WHERE o.community_id + 0 = $1 AND o.channel_id + 0 = $2
-        AND ingest.list_position(o.role, o.added_at, o.pubkey) < '\x01' AND NOT (o.from_group AND o.pubkey = ANY ($3))
-        AND NOT EXISTS (SELECT FROM ingest.agents_by_pubkey($1, o.pubkey) AS a
-            WHERE a.owner = o.added_by AND a.owner = ANY ($3))))`, stmt.Uses("channel_members_order"))
+INSERT INTO ingest.group_syncs (community_id, channel_id, pubkeys, last_key, tally, removing)
+VALUES (@community, @channel_id, @keys, @last_key, @tally::text::jsonb, @removing)`)
 
 type linkedKeysArgs struct {
 	Community tenant.ID
@@ -173,22 +151,31 @@ LEFT JOIN LATERAL (
 ) AS person ON true
 LEFT JOIN ingest.identity_providers i ON i.community_id = @community`, stmt.Uses("group_channels_pkey"))
 
-// Settle updates a community's queued channels. It serves them round-robin, so a large addition does not delay
-// a removal. After settleTime, or after an error, it leaves the rest to Sweep.
+// Settle updates a community's queued channels. It returns nil only if everybody has left who must. It starts
+// nothing else after settleTime, and leaves the rest to Sweep, as it does after an error.
 func (s *Store) Settle(ctx context.Context, community tenant.ID) error {
 	deadline := time.Now().Add(settleTime)
 	for {
-		var queued bool
+		var b backlog
 		err := s.DB.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) error {
-			return sqlIsQueued(community).Scan(ctx, r.Conn, &queued)
+			return sqlBacklog(community).Scan(ctx, r.Conn, &b)
 		})
-		if err == nil && !queued {
+		switch {
+		case err != nil:
+		case !b.Queued:
+			return nil
+		case b.Removing:
+			_, err = s.DB.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
+				_, err := removeNext(ctx, tx)
+				return err
+			})
+		case time.Now().Before(deadline):
+			err = s.syncNext(ctx, community)
+		default:
+			s.Wake()
 			return nil
 		}
-		if err == nil {
-			err = s.syncNext(ctx, community)
-		}
-		if err != nil || time.Now().After(deadline) {
+		if err != nil {
 			s.Wake()
 			return err
 		}
@@ -207,16 +194,13 @@ func (s *Store) Sweep(ctx context.Context, limit int) (int, error) {
 
 // syncNext updates one page of the community's next queued channel, if there is one.
 func (s *Store) syncNext(ctx context.Context, community tenant.ID) error {
-	var p page
-	_, err := s.DB.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) (err error) {
-		p = page{tx: tx}
-		if err := sqlDequeue(community).Scan(ctx, tx.Conn, &p.work); err != nil {
+	var p *page
+	_, err := s.DB.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
+		w, err := sqlDequeue(community).One(ctx, tx.Conn)
+		if err != nil {
 			return err
 		}
-		if err := json.Unmarshal([]byte(p.Tally), &p.tally); err != nil {
-			return fmt.Errorf("decode tally: %w", err)
-		}
-		if p.ch, err = channel.Load(ctx, tx, p.H, nostr.PubKey{}); err != nil {
+		if p, err = openPage(ctx, tx, w); err != nil {
 			return err
 		}
 		return p.apply(ctx)
@@ -227,17 +211,18 @@ func (s *Store) syncNext(ctx context.Context, community tenant.ID) error {
 	case err != nil:
 		return fmt.Errorf("apply groups to channel: %w", err)
 	}
-	s.Observe(ctx, len(p.joined), len(p.left))
+	s.Observe(ctx, p.announced.Joined.Count, p.announced.Left.Count)
 	return nil
 }
 
 // page is one transaction's part of the work in a channel.
 type page struct {
 	work
-	tx           *txn.Tx
-	ch           *channel.Channel
-	tally        tally
-	joined, left []nostr.PubKey
+	tx        *txn.Tx
+	ch        *channel.Channel
+	tally     tally
+	joined    []nostr.PubKey
+	announced channel.Change
 }
 
 // apply removes members before it adds any, and queues what remains. Queued users are served by the next page, so
@@ -248,46 +233,26 @@ func (p *page) apply(ctx context.Context) error {
 	if restarted {
 		p.LastKey = nil
 	}
-	more, err := p.leave(ctx)
+	ended, err := p.leave(ctx, p.PubKeys, syncPage)
+	more := ended == syncPage
+	p.Removing = more
 	if err == nil && !more {
 		more, err = p.join(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	p.ch.Members += len(p.joined) - len(p.left)
+	p.ch.Members += len(p.joined)
 	if !more || restarted || p.tally.isFull() {
+		p.announced = p.tally.Change
 		if err := p.tally.announce(ctx, p.tx, p.ch); err != nil {
 			return err
 		}
 	}
-	if err := channel.Notify(ctx, p.tx, p.ch, p.joined, p.left); err != nil || !more {
+	if err := channel.Notify(ctx, p.tx, p.ch, p.joined, nil); err != nil || !more {
 		return err
 	}
-	text, err := json.Marshal(p.tally)
-	if err != nil {
-		return fmt.Errorf("encode tally: %w", err)
-	}
-	return p.tx.Run(ctx, "queue channel", sqlRequeue(requeueArgs{
-		Community: p.tx.Community, ChannelID: p.ch.ID, Keys: p.PubKeys, LastKey: p.LastKey, Tally: string(text),
-	}))
-}
-
-// leave ends up to syncPage of the memberships that the channel's links no longer call for.
-func (p *page) leave(ctx context.Context) (more bool, err error) {
-	tx := p.tx
-	args := grantArgs{Community: tx.Community, ChannelID: p.ch.ID, Private: p.ch.Private, Keys: p.PubKeys}
-	ended, err := sqlEndGrants(endGrantsArgs{grantArgs: args, Limit: syncPage}).All(ctx, tx.Conn)
-	if err != nil || len(ended) == 0 {
-		return false, err
-	}
-	leaving, err := sqlLeaving(tx.Community, p.ch.ID, ended).All(ctx, tx.Conn)
-	if err != nil {
-		return false, err
-	}
-	p.left, err = channel.Remove(ctx, tx, p.ch, "group", leaving...)
-	p.tally.Left.Add(p.left...)
-	return len(ended) == syncPage, err
+	return p.save(ctx, sqlRequeue)
 }
 
 // join adds those of the queued users, and of the pass's next ones, whom the links call for. It adds nobody to an

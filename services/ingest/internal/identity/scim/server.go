@@ -169,10 +169,11 @@ func (s *Server) write(r *http.Request, fn func(context.Context, *txn.Tx) error)
 		}
 		return fn(ctx, tx)
 	})
-	if err != nil {
+	if err != nil && fault.ReasonOf(err) != fault.NotFound {
 		return err
 	}
-	return s.Groups.Settle(ctx, caller.Community)
+	// A provider that repeats a deletion takes "not found" for success, although the first can still be in progress.
+	return cmp.Or(s.Groups.Settle(ctx, caller.Community), err)
 }
 
 // finish records the outcome of an operation, and converts an error to a scimerrors.ScimError.
