@@ -50,7 +50,9 @@ func (c *community) isListed(user string) bool {
 }
 
 // counts reports whether the user's roles count.
-func (c *community) counts(user string) bool { return c.isListed(user) && !c.agents[user].suspended }
+func (c *community) counts(user string) bool {
+	return c.isListed(user) && !c.agents[user].suspended && !c.lacksOwner(user)
+}
 
 func (c *community) mayManage(user string) bool {
 	return c.counts(user) && !c.isGuest(user) && c.agents[user].owner == ""

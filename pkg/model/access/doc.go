@@ -9,6 +9,8 @@
 //   - A banned key is not admitted, and neither are its agents. Agents also share their owner's
 //     timeout. The key's memberships and roles stay stored, and give it nothing. A ban without an
 //     end removes them after 30 days. Only the key's [Rank] then remains.
+//   - While an owner is outside a closed community, those of their agents that are members are
+//     locked out.
 //   - A key whose lease from company sign-in has ended is locked out until the next sign-in.
 //   - A replaced key and an imported author's key are locked out. So are a replaced key's agents,
 //     until the new key attests them.
@@ -20,6 +22,7 @@
 //   - Outside channels, a guest reads only its own events, private events that are meant for it,
 //     and the profiles of keys that share a channel with it.
 //   - Restricted kinds are readable only by their audience (see pkg/nostr/kind).
+//   - A deletion request has no more readers than its targets had, apart from its author.
 //   - A NIP-62 vanish request hides the key's earlier events and the gift wraps sent to it.
 //   - A file that was attached in a channel is readable only by its uploaders and by the readers of
 //     an event that shares it.
@@ -32,6 +35,7 @@
 //	Member whose lease has ended      .      .       .      x      x         .           .
 //	Banned, member or not             x      .       x      .      x         x           .
 //	Agent of a banned or replaced key .      .       x      .      x         x           .
+//	Member whose owner is not one     .      .       x      .      x         x           .
 //	Replaced key or imported author   .      x       x      .      x         x           .
 //	Non-member of a closed community  .      .       .      .      .         x           .
 //

@@ -34,7 +34,7 @@ var users = []string{
 	"banned admin", "suspended", "pardoned", "timed out", "timeout ended",
 	"member's agent", "expiring agent", "expired agent", "provisional agent", "guest's agent", "stranger's agent",
 	"banned admin's agent", "suspended's agent", "pardoned's agent", "timed out's agent", "timeout ended's agent",
-	"lapsed", "lapsed's agent",
+	"lapsed", "lapsed's agent", "outsider's agent",
 	"archived", "replaced", "imported", "unconfirmed agent", "bot",
 }
 
@@ -94,6 +94,8 @@ type event struct {
 	// to holds the names in the p tags.
 	to             []string
 	shared, orphan bool
+	// readers are the names to which ingest has confined the event.
+	readers []string
 	// age is the number of seconds before now.
 	age, expires int64
 }
@@ -123,6 +125,8 @@ var events = map[string]event{
 	"after vanishing":    {kind: nostr.KindText, author: "vanished"},
 	"comment":            {kind: nostr.KindComment, author: "member"},
 	"orphan":             {kind: nostr.KindComment, author: "member", orphan: true},
+	"deletion":           {kind: nostr.KindDeletion, author: "member"},
+	"confined deletion":  {kind: nostr.KindDeletion, author: "member", readers: []string{"member", "admin"}},
 	"older note":         {kind: nostr.KindText, author: "member", age: 1},
 	"direct message":     {kind: nostr.KindDirectMessage, author: "admin", to: []string{"guest", "banned admin"}},
 	"message to ghost":   {kind: nostr.KindDirectMessage, author: "admin", to: []string{"vanished"}, age: 1},
@@ -138,6 +142,13 @@ var events = map[string]event{
 }
 
 func (e event) createdAt() int64 { return now - e.age }
+
+func (e event) readerKeys() (keys [][]byte) {
+	for _, name := range e.readers {
+		keys = append(keys, bytesOf(name))
+	}
+	return keys
+}
 
 // signed returns the event as the relay would receive it, but with the name as its ID.
 func (e event) signed(name string) *nostr.Event {
@@ -180,7 +191,7 @@ func newCommunity(name, mode string) *community {
 			"guest": access.RoleGuest, "lone guest": access.RoleGuest,
 			"member": access.RoleMember, "vanished": access.RoleMember, "suspended": access.RoleMember,
 			"pardoned": access.RoleMember, "timed out": access.RoleMember, "timeout ended": access.RoleMember,
-			"lapsed": access.RoleAdmin,
+			"lapsed": access.RoleAdmin, "outsider's agent": access.RoleMember, "pardoned's agent": access.RoleMember,
 		},
 		bots: map[string]bool{"bot": true},
 		agents: map[string]agent{
@@ -218,7 +229,7 @@ func newCommunity(name, mode string) *community {
 		}
 	}
 	for name, e := range events {
-		if kind.Of(e.kind).Readers == kind.Public && !e.orphan {
+		if kind.Of(e.kind).Readers == kind.Public && !e.orphan && e.readers == nil {
 			c.attached[name] = true
 			c.channelFiles[name] = true
 		}
@@ -296,8 +307,14 @@ func (c *community) user(name string) access.User {
 	return access.User{
 		Role: c.roles[name], Member: c.roles[name] != "" || sponsored || c.bots[name],
 		LockedOut: c.hasBan(name) || c.hasBan(a.owner) || !unexpired(c.leasedUntil(name)) ||
-			a.suspended || c.isRetired(name),
+			a.suspended || c.isRetired(name) || c.lacksOwner(name),
 	}
+}
+
+// lacksOwner reports whether the user is a member whose owner is outside the closed community.
+func (c *community) lacksOwner(name string) bool {
+	owner := c.agents[name].owner
+	return c.access == "closed" && c.roles[name] != "" && owner != "" && c.roles[owner] == ""
 }
 
 func (c *community) isRetired(name string) bool { return c.identities[name] != identity{} }
@@ -452,6 +469,9 @@ func (r reader) inAudience(e event) bool {
 	audience := kind.AudienceOf(e.signed(""))
 	if e.orphan {
 		audience = kind.Author.Audience(e.signed(""))
+	}
+	if e.readers != nil {
+		audience = kind.ConfinedTo(e.readerKeys())
 	}
 	return r.hasKey(func(user string) bool {
 		if e.kind == nostr.KindGiftWrap && r.hasVanished(user, e.createdAt()) {

@@ -91,9 +91,9 @@ var (
 
 	// InAudience is true if the reader is in event e's audience. Its Go form is kind.AudienceOf, and
 	// e.audience holds kind.NamedReaders. A gift wrap is also hidden from a recipient who later asked
-	// to vanish. Only its author reads an [Orphan].
+	// to vanish. A [Confined] event has its author and e.audience.
 	InAudience = `(e.kind <> ALL (` + kindsWhere(func(r kind.Readers) bool { return r != kind.Public }) + `)
-            AND (NOT ` + Orphan("e") + ` OR e.pubkey = ANY (` + readerKeys + `))
+            AND (NOT ` + Confined("e") + ` OR e.pubkey = ANY (` + readerKeys + `) OR e.audience && ` + readerKeys + `)
         OR (e.kind = ANY (` + kindsWhere(includesAuthor) + `) AND e.pubkey = ANY (` + readerKeys + `))
         OR (e.kind = ANY (` + kindsWith(kind.Moderators) + `) AND (SELECT is_moderator FROM reader))
         OR (e.kind = ANY (` + kindsWith(kind.Shared) + `) AND e.audience IS NULL)
@@ -123,10 +123,10 @@ func VisibleGiven(known ...string) string {
 	return `(` + strings.Join(parts, ` AND `) + `)`
 }
 
-// Orphan is true if e, the alias of a row of ingest.events, is a comment or repost that an earlier upgrade has
-// hidden because its subject was gone. No new ones arise, but databases and archives still hold them.
-func Orphan(e string) string {
-	return `(` + e + `.audience IS NOT NULL AND ` + e + `.kind = ANY (` + kindArray(kind.Answers()) + `))`
+// Confined is true if e, the alias of a row of ingest.events, has fewer readers than its kind allows. That is a
+// deletion request whose targets are not public, or a comment or repost whose subject was gone in an earlier upgrade.
+func Confined(e string) string {
+	return `(` + e + `.audience IS NOT NULL AND ` + e + `.kind = ANY (` + kindArray(kind.Confinable()) + `))`
 }
 
 // includesAuthor reports whether r restricts an event, and always lets its author read it. The linter

@@ -87,6 +87,7 @@ func insertSubscribers(b *pgx.Batch, c *community) {
 func insertEvent(b *pgx.Batch, c *community, name string, e event) {
 	ev := e.signed(name)
 	stored := commitlog.Event{Event: ev, JSON: []byte("{}"), ChannelID: channelIDs[e.channel], ExpiresAt: e.expires}
+	stored.Readers = e.readerKeys()
 	(&commitlog.Append{Logs: []*commitlog.Log{{Community: tenant.ID(c.id), Events: []commitlog.Event{stored}}}}).Queue(b)
 	if e.orphan {
 		b.Queue(`UPDATE ingest.events SET audience = '{}' WHERE community_id = $1 AND id = $2`, c.id, ev.ID[:])

@@ -68,6 +68,8 @@ type Event struct {
 	InThread    bool
 	Traceparent string
 	Origin      origin.Origin
+	// Readers, unless it is empty, confines an event of a kind in kind.Confinable to these keys.
+	Readers [][]byte
 }
 
 // Log is one community's part of an [Append].
@@ -192,7 +194,7 @@ func (c *columns) add(log, offset int32, salt Salt, e Event) {
 	c.TagsTo = append(c.TagsTo, int32(len(c.Tags)))
 
 	from = 0
-	if readers, public := kind.NamedReaders(e.Event); !public {
+	if readers, public := kind.NamedReaders(e.Event); !public || len(e.Readers) > 0 {
 		from = int32(len(c.Audiences) + 1)
 		if c.Audiences == nil {
 			c.Audiences = [][]byte{} // a slice of NULL would be NULL, which means public
@@ -200,6 +202,7 @@ func (c *columns) add(log, offset int32, salt Salt, e Event) {
 		for _, key := range readers {
 			c.Audiences = append(c.Audiences, key[:])
 		}
+		c.Audiences = append(c.Audiences, e.Readers...)
 	}
 	c.AudienceFrom = append(c.AudienceFrom, from)
 	c.AudienceTo = append(c.AudienceTo, int32(len(c.Audiences)))

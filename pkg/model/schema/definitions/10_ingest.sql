@@ -71,8 +71,8 @@ UNION ALL
 SELECT b.community_id, b.pubkey FROM ingest.bots b;
 GRANT SELECT ON ingest.effective_members TO apiary_ingest, apiary_search, apiary_media;
 
--- The keys that have no access: banned, suspended and retired keys, and those whose lease has ended.
--- lapsed is set only for the last.
+-- The keys that have no access: banned, suspended and retired keys, the members whose owner is outside their closed
+-- community, and the keys whose lease has ended. lapsed is set only for the last.
 CREATE OR REPLACE VIEW ingest.effective_bans AS
 SELECT b.community_id, b.pubkey, false AS lapsed FROM ingest.banned_pubkeys b
 WHERE b.expires_at IS NULL OR b.expires_at > now()
@@ -81,6 +81,11 @@ SELECT a.community_id, a.pubkey, false FROM ingest.agents a
 WHERE a.suspended OR EXISTS (SELECT FROM ingest.banned_pubkeys b
     WHERE b.community_id = a.community_id AND b.pubkey = a.owner
         AND (b.expires_at IS NULL OR b.expires_at > now()) OFFSET 0)
+    OR EXISTS (SELECT FROM ingest.community_members m
+        WHERE m.community_id = a.community_id AND m.pubkey = a.pubkey OFFSET 0)
+    AND NOT EXISTS (SELECT FROM ingest.community_members m
+        WHERE m.community_id = a.community_id AND m.pubkey = a.owner OFFSET 0)
+    AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = a.community_id AND c.access = 'closed' OFFSET 0)
 UNION ALL
 SELECT l.community_id, l.pubkey, true FROM ingest.leases l WHERE l.until <= now()
 UNION ALL

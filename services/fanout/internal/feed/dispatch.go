@@ -117,6 +117,9 @@ func newEvent(decoded *nostr.Event, envelope *commonv1.Envelope, r *logRange) *e
 	if named, ok := kind.Truncated(decoded); ok {
 		e.audience = named
 	}
+	if readers := h.GetReaders(); len(readers) > 0 {
+		e.audience = kind.ConfinedTo(readers)
+	}
 	if subject := h.GetSubject(); len(subject) == len(nostr.PubKey{}) {
 		e.subject = nostr.PubKey(subject)
 	}

@@ -104,16 +104,24 @@ func TestRepository_KeepsItsEventsInItsChannel(t *testing.T) {
 	f.requireIn("vault", f.publish("carol", nostr.KindGitIssue, keys))
 }
 
-func TestRepository_LooksMissingToOutsiders(t *testing.T) {
+func TestRepository_RefusesTheEventsOfOutsiders(t *testing.T) {
 	t.Parallel()
 	f, _ := newVault(t)
-	for _, access := range []string{"open", "closed"} {
+	keys := repositoryTag("bob", "keys")
+	f.MustSend("carol", nostr.KindRemoveUser, "vault", storetest.P("bob"))
+	f.PutMember(f.Community, "bob", policy.RoleMember)
+	for _, access := range []string{"public", "open", "closed"} {
 		f.Exec(`UPDATE ingest.communities SET access = $2 WHERE id = $1`, access)
-		f.PutMember(f.Community, "alice", policy.RoleMember)
-		require.Equal(t, f.Submit(f.event("alice", nostr.KindGitIssue, repositoryTag("bob", "missing"))),
-			f.Submit(f.event("alice", nostr.KindGitIssue, repositoryTag("bob", "keys"))), access)
+		for _, ve := range []*policy.ValidatedEvent{
+			f.event("bob", nostr.KindGitPatch, keys),
+			f.event("bob", nostr.KindGitState, nostrtest.Tag("d", "keys")),
+			f.event("bob", nostr.KindProject, nostrtest.Tag("d", "all"), keys),
+		} {
+			require.Contains(t, f.Submit(ve).Message, "was not found", "%s %d", access, ve.Event.Kind)
+		}
 	}
-	require.Zero(t, f.Count(`SELECT count(channel_id) FROM ingest.events WHERE kind = 1621`))
+	require.Equal(t, f.Submit(f.event("bob", nostr.KindGitIssue, repositoryTag("bob", "missing"))),
+		f.Submit(f.event("bob", nostr.KindGitIssue, keys)), "in a closed community, it looks like a missing one")
 }
 
 func TestProject_ListsOnlyOnePrivateChannel(t *testing.T) {

@@ -90,7 +90,7 @@ func TestAgent_LosesAccessWithOwner(t *testing.T) {
 			require.Contains(t, keys, bot, "the agent's connections must be revalidated")
 			require.Contains(t, keys, nostrtest.PubKey("enrolled"), "agents that are members must be revalidated too")
 			require.False(t, f.Submit(f.ValidatedEventIn(closed, "bot")).Accepted())
-			require.Equal(t, name != "banned", f.Submit(f.ValidatedEventIn(closed, "enrolled")).Accepted())
+			require.False(t, f.Submit(f.ValidatedEventIn(closed, "enrolled")).Accepted())
 			f.MustAccept(f.ValidatedEventIn(closed, "carol's bot"))
 
 			f.ModerateIn(closed, moderation.AllowPubKey(nostrtest.PubKey("bob")))

@@ -208,11 +208,8 @@ func TestDeletion_InheritsTargetChannel(t *testing.T) {
 			"reaction with an inherited channel", f.ValidatedEvent("alice", storetest.Deletion(storetest.E(untagged))...),
 			"general", 1,
 		},
-		{
-			"global note and channel message",
-			f.ValidatedEvent("alice", storetest.Deletion(storetest.E(note), storetest.E(message))...), "general",
-			1,
-		},
+		{"message", f.ValidatedEvent("alice", storetest.Deletion(storetest.E(message))...), "general", 1},
+		{"global note", f.ValidatedEvent("alice", storetest.Deletion(storetest.E(note))...), "", 0},
 		{"by address", f.ValidatedEvent("alice", storetest.Deletion(aTag("alice", "30023", "x"))...), "general", 1},
 		{"author is a former member", f.ValidatedEvent("owner", storetest.Deletion(storetest.E(hidden))...), "secret", 7},
 	} {

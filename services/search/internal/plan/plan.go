@@ -289,7 +289,7 @@ func allAddressed(kinds []nostr.Kind) bool {
 // needsAudienceCheck reports whether a filter on kinds can match events with a restricted audience.
 func needsAudienceCheck(kinds []nostr.Kind) bool {
 	return len(kinds) == 0 || slices.ContainsFunc(kinds, func(k nostr.Kind) bool {
-		return kind.Of(k).Readers != kind.Public || kind.IsAnswer(k)
+		return kind.Of(k).Readers != kind.Public || slices.Contains(kind.Confinable(), k)
 	})
 }
 

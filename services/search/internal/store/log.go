@@ -70,7 +70,7 @@ SELECT pg_catalog.pg_is_in_recovery() AS standby, s.head_epoch, s.head, s.start,
     s.epoch, s.read_at AS authorized_at, coalesce(x.seq, 0) AS seq, x.id, x.pubkey,
     coalesce(x.created_at, 0) AS created_at, coalesce(x.kind, 0) AS kind, coalesce(x.h, '') AS channel,
     coalesce(x.channel_id, 0) AS channel_id, coalesce(x.acl_version, 0) AS channel_acl_version, coalesce(x.traceparent,
-        '') AS traceparent,
+        '') AS traceparent, x.readers,
     coalesce(extract(epoch FROM x.committed_at) * 1000000, 0)::bigint AS committed_at,
     x.type IS NOT DISTINCT FROM '`+access.SystemType+`' AS system_channel,
     coalesce(x.due_at, 0) AS due_at, CASE WHEN x.total <= @log_bytes OR x.total = x.size THEN x.body END AS body
@@ -78,13 +78,14 @@ FROM head s LEFT JOIN LATERAL (
     SELECT e.*, ch.h, ch.type, ch.acl_version, sum(e.size) OVER (ORDER BY e.seq ROWS UNBOUNDED PRECEDING) AS total
     FROM (
         SELECT e.seq, e.id, e.pubkey, e.created_at, e.kind, e.channel_id, e.traceparent, NULL::bigint AS due_at,
-            e.committed_at, e.size, e.body
+            e.committed_at, e.size, e.body,
+            CASE WHEN `+access.Confined("e")+` THEN e.audience || e.pubkey END AS readers
         FROM ingest.events e
         WHERE e.community_id = @community AND e.seq > s.start AND e.seq <= s.start + @log_entries AND NOT e.imported
             AND `+access.Live("@community", "e", access.DatabaseTime)+`
         UNION ALL
         SELECT k.seq, k.id, k.pubkey, k.created_at, k.kind, k.channel_id, NULL, k.due_at, k.committed_at,
-            coalesce(2 * octet_length(k.body), e.size), coalesce(k.body, e.body)
+            coalesce(2 * octet_length(k.body), e.size), coalesce(k.body, e.body), NULL
         FROM commitlog.entries k
         CROSS JOIN ingest.events_by_id(@community, CASE k.type WHEN 'reminder' THEN k.id
             ELSE substr(k.body, position('["e","'::bytea IN k.body) + 7, 32) END) AS e

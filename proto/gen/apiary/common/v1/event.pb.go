@@ -70,6 +70,9 @@ type Header struct {
 	// clock. Unlike authorized_at, it stays the same when the entry is read from the log. It is 0 for
 	// an ephemeral event, or if it is unknown. It serves only to measure the latency of delivery.
 	CommittedAt int64 `protobuf:"varint,18,opt,name=committed_at,json=committedAt,proto3" json:"committed_at,omitempty"`
+	// readers, unless it is empty, holds the only 32-byte keys that may receive the event, whatever
+	// its kind allows. Ingest sets it for a deletion request whose target is not public.
+	Readers [][]byte `protobuf:"bytes,20,rep,name=readers,proto3" json:"readers,omitempty"`
 	// system_channel is true if the channel is a system channel (NIP-CL), whose events reach only the
 	// filters that name it or ask for its type.
 	SystemChannel bool `protobuf:"varint,19,opt,name=system_channel,json=systemChannel,proto3" json:"system_channel,omitempty"`
@@ -217,6 +220,13 @@ func (x *Header) GetCommittedAt() int64 {
 		return x.CommittedAt
 	}
 	return 0
+}
+
+func (x *Header) GetReaders() [][]byte {
+	if x != nil {
+		return x.Readers
+	}
+	return nil
 }
 
 func (x *Header) GetSystemChannel() bool {
@@ -389,7 +399,7 @@ var File_apiary_common_v1_event_proto protoreflect.FileDescriptor
 
 const file_apiary_common_v1_event_proto_rawDesc = "" +
 	"\n" +
-	"\x1capiary/common/v1/event.proto\x12\x10apiary.common.v1\"\x88\x04\n" +
+	"\x1capiary/common/v1/event.proto\x12\x10apiary.common.v1\"\xa2\x04\n" +
 	"\x06Header\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\x1d\n" +
@@ -409,7 +419,8 @@ const file_apiary_common_v1_event_proto_rawDesc = "" +
 	"\x06due_at\x18\x0f \x01(\x03R\x05dueAt\x12#\n" +
 	"\rauthorized_at\x18\x10 \x01(\x03R\fauthorizedAt\x12\x14\n" +
 	"\x05epoch\x18\x11 \x01(\x10R\x05epoch\x12!\n" +
-	"\fcommitted_at\x18\x12 \x01(\x03R\vcommittedAt\x12%\n" +
+	"\fcommitted_at\x18\x12 \x01(\x03R\vcommittedAt\x12\x18\n" +
+	"\areaders\x18\x14 \x03(\fR\areaders\x12%\n" +
 	"\x0esystem_channel\x18\x13 \x01(\bR\rsystemChannel\"N\n" +
 	"\bEnvelope\x120\n" +
 	"\x06header\x18\x01 \x01(\v2\x18.apiary.common.v1.HeaderR\x06header\x12\x10\n" +

@@ -43,7 +43,7 @@ type exportRow struct {
 	Body      commitlog.JSON
 }
 
-// sqlExport omits kinds @state_kinds, the events that are waiting to be erased, and orphans, which another
+// sqlExport omits kinds @state_kinds, the events that are waiting to be erased, and confined ones, which another
 // relay would publish. IDs descend within a second, which is the order of the index.
 var sqlExport = stmt.Query[exportArgs, exportRow](`
 SELECT created_at, id, h, body FROM (
@@ -54,7 +54,7 @@ SELECT created_at, id, h, body FROM (
         WHERE e.community_id = @community AND public.whole_community(e.community_id) AND e.ord BETWEEN @low AND @high
             AND (e.ord > @low OR @after_id::bytea IS NULL OR e.id < @after_id)
             AND array_position(@state_kinds::integer[], e.kind) IS NULL
-            AND (e.channel_id IS NULL OR c.h IS NOT NULL) AND NOT `+access.Orphan("e")+`
+            AND (e.channel_id IS NULL OR c.h IS NOT NULL) AND NOT `+access.Confined("e")+`
             AND `+access.Unexpired("e", access.DatabaseTime)+`
             AND (e.kind = 62 OR NOT `+access.Vanished("@community", "e.pubkey", "e.created_at")+`)
         ORDER BY e.ord FETCH FIRST (@limit) ROWS WITH TIES) AS page

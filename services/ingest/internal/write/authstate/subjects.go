@@ -19,13 +19,14 @@ type subjectsArgs struct {
 
 type subjectRow struct {
 	channelRow
-	N int
+	N      int
+	Hosted bool
 }
 
 // sqlSubjects finds events by address, or else by ID. It omits those with restricted readers. A hosted repository's
 // address has the repository's channel, even if its announcement is gone or is now another owner's.
 var sqlSubjects = stmt.Query[subjectsArgs, subjectRow](`
-SELECT q.n, ` + channelColumns + `
+SELECT q.n, r.channel_id IS NOT NULL AS hosted, ` + channelColumns + `
 FROM unnest(@communities::bigint[], @ids::bytea[], @kinds::integer[], @pubkeys::bytea[], @ds::bytea[],
     @writers::bytea[], @repositories::text[]) WITH ORDINALITY AS q (community_id, id, kind, pubkey, d, writer, name, n)
 LEFT JOIN LATERAL (
@@ -35,7 +36,7 @@ LEFT JOIN LATERAL (
 LEFT JOIN ingest.addresses_by_key(q.community_id, q.kind, q.pubkey, q.d) AS a ON true
 LEFT JOIN ingest.events_by_id(q.community_id, coalesce(a.id, q.id)) AS e ON r.channel_id IS NULL
 LEFT JOIN ingest.channels_by_id(q.community_id, coalesce(r.channel_id, e.channel_id)) AS c ON true
-WHERE r.channel_id IS NOT NULL AND c.id IS NOT NULL
+WHERE r.channel_id IS NOT NULL
     OR e.id IS NOT NULL AND e.audience IS NULL AND (e.channel_id IS NULL OR c.id IS NOT NULL)
         AND ` + access.Live("q.community_id", "e", access.DatabaseTime))
 
@@ -60,9 +61,9 @@ func (q *query) queueSubjects(b *pgx.Batch, st *policy.State) {
 	if len(keys) == 0 {
 		return
 	}
-	st.Subjects = map[policy.SubjectKey]string{}
+	st.Subjects = map[policy.SubjectKey]policy.StoredSubject{}
 	sqlSubjects(args).QueueEach(b, func(row subjectRow) error {
-		st.Subjects[keys[row.N-1]] = row.H
+		st.Subjects[keys[row.N-1]] = policy.StoredSubject{Channel: row.H, Hosted: row.Hosted}
 		row.inherit(validated[row.N-1], st)
 		return nil
 	})

@@ -55,11 +55,13 @@ type entry struct {
 	*policy.ValidatedEvent
 	verdict policy.Verdict
 	channel policy.Channel
+	readers [][]byte // as in commitlog.Event
 
 	replay     policy.Verdict // replaces verdict in the response to a duplicate command
 	mustCommit bool           // an executed command or emitted event, which can no longer be rejected
 
 	erase          []storedEvent // the events that it replaces or deletes
+	targets        []target      // of a deletion
 	cleanupPending bool          // SweepVanished must finish this vanish request
 	withheld       bool          // a deletion that is applied but neither stored nor published
 	seq            int64         // its position in the log, once it has been appended

@@ -71,7 +71,7 @@ func (t *transaction) executeEntry(ctx context.Context, tx *txn.Tx, e *entry) (e
 	return t.applyEffects(ctx, tx, e.Traceparent, e.Command.EmitBytes)
 }
 
-// executeDeletions runs the deletion hook on the targets that reserve has found.
+// executeDeletions runs the deletion hook on the targets that reserve has found, and decides who is told.
 func (t *transaction) executeDeletions(ctx context.Context, conn *pgx.Conn) (err error) {
 	for _, e := range t.entries {
 		if e.Deletion == nil || !e.verdict.Accepted() {
@@ -87,6 +87,11 @@ func (t *transaction) executeDeletions(ctx context.Context, conn *pgx.Conn) (err
 		}
 		if len(e.erase) == 0 && e.Import == nil && t.state.Communities[e.Community].Full {
 			e.verdict = policy.StorageFull // it would only add to the log
+			continue
+		}
+		groups := e.groupTargets()
+		if len(groups) > policy.MaxDeletionAudiences && e.Import == nil {
+			e.verdict = policy.TooManyAudiences
 			continue
 		}
 		var targets []command.Address
@@ -112,6 +117,9 @@ func (t *transaction) executeDeletions(ctx context.Context, conn *pgx.Conn) (err
 			e.erase[i].hidden = slices.ContainsFunc(tx.Effects.Hidden, func(ev *nostr.Event) bool { return ev.ID == st.id })
 		}
 		if err := t.applyHiding(ctx, tx); err != nil {
+			return err
+		}
+		if err := t.address(ctx, tx, e, groups); err != nil {
 			return err
 		}
 	}

@@ -87,46 +87,6 @@ CROSS JOIN ingest.events_by_id(a.community_id, a.id) AS e
 LEFT JOIN ingest.channels_by_id(e.community_id, e.channel_id) AS c ON true
 WHERE a.created_at <= @created_at`)
 
-type deletionChannelArgs struct {
-	Community tenant.ID
-	PubKeys   [][]byte
-	IDs       [][]byte
-	Kinds     []int32
-	Ds        [][]byte
-	// Repositories has the name in each address of a repository, and "" for other addresses.
-	Repositories []string
-}
-
-type deletionChannelRow struct {
-	H          string
-	ID         int64
-	Private    bool
-	Archived   bool
-	ACLVersion int64
-}
-
-// sqlDeletionChannel returns the channel of the first target that is stored and has a channel. Targets
-// given by ID come first. A hosted repository's address has the repository's channel, even if its
-// announcement is gone.
-var sqlDeletionChannel = stmt.Query[deletionChannelArgs, deletionChannelRow](`
-SELECT c.h, c.id, c.visibility = 'private' AS private, c.archived_at IS NOT NULL AS archived, c.acl_version
-FROM (
-    SELECT false AS by_address, q.n, e.channel_id FROM unnest(@ids::bytea[]) WITH ORDINALITY AS q (id, n)
-    CROSS JOIN ingest.events_by_id(@community, q.id) AS e
-    UNION ALL
-    SELECT true, q.n, coalesce(r.channel_id, e.channel_id)
-    FROM unnest(@kinds::integer[], @pubkeys::bytea[], @ds::bytea[], @repositories::text[])
-        WITH ORDINALITY AS q (kind, pubkey, d, name, n)
-    LEFT JOIN LATERAL (
-        SELECT channel_id, owner || former_owners AS owners FROM media.repositories
-        WHERE q.name <> '' AND community_id = @community AND name = q.name OFFSET 0
-    ) AS r ON q.pubkey = ANY (r.owners)
-    LEFT JOIN ingest.addresses_by_key(@community, q.kind, q.pubkey, q.d) AS a ON true
-    LEFT JOIN ingest.events_by_id(@community, a.id) AS e ON true
-) AS t
-CROSS JOIN ingest.channels_by_id(@community, t.channel_id) AS c
-ORDER BY t.by_address, t.n LIMIT 1`)
-
 type insertTombstonesArgs struct {
 	Communities []tenant.ID
 	IDs         [][]byte
@@ -167,9 +127,10 @@ WHERE address_tombstones.until < excluded.until`)
 // Some clients hide whatever a delivered deletion names, so one is stored and published only if its
 // author may delete every target. A forbidden target that the author can read rejects the request.
 // A hidden target must look like a missing one, so both only cause the request to be withheld.
+// See transaction.address for who is told instead.
 func queueDeletionTargets(b *pgx.Batch, deletions []*entry, limit int64) {
 	for _, e := range deletions {
-		queueDeletionChannel(b, e)
+		queueTargetReaders(b, e)
 		collect := collectWithinLimit(
 			func(_ int, st storedEvent) { e.erase = append(e.erase, st) },
 			func() { e.verdict = policy.DeletionTooLarge(limit) },
@@ -239,35 +200,6 @@ func deletionAddresses(e *entry) *addressColumns {
 		a.add(addressAt(e.Community, at.Author, at.Coordinate))
 	}
 	return a
-}
-
-// queueDeletionChannel assigns a deletion without an h tag to its target's channel, so that the
-// target's readers receive it. The author need not still be a member. The community lock
-// covers the channel.
-func queueDeletionChannel(b *pgx.Batch, e *entry) {
-	if e.Channel != "" {
-		return
-	}
-	a := deletionAddresses(e)
-	_, ids, _ := deletionColumns(e)
-	var repositories []string
-	for _, at := range e.Deletion.Addresses {
-		repositories = append(repositories, at.Repository())
-	}
-	sqlDeletionChannel(deletionChannelArgs{
-		Community: e.Community, PubKeys: a.pubkeys, IDs: ids, Kinds: a.kinds, Ds: a.ds, Repositories: repositories,
-	}).QueueEach(b, func(row deletionChannelRow) error {
-		var channel policy.Channel
-		channel.ID = row.ID
-		channel.Private = row.Private
-		channel.Archived = row.Archived
-		channel.ACLVersion = uint64(row.ACLVersion)
-		moved := *e.ValidatedEvent
-		moved.Channel = row.H
-		e.ValidatedEvent = &moved
-		e.channel = channel
-		return nil
-	})
 }
 
 func queueTombstones(b *pgx.Batch, e *entry) {

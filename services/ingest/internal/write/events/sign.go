@@ -59,7 +59,7 @@ func (t *transaction) sign(ctx context.Context, tx *txn.Tx, traceparent string, 
 	}
 	size := 0
 	for i, d := range tx.Effects.Drafts {
-		e := &entry{ValidatedEvent: &policy.ValidatedEvent{Channel: d.Channel}}
+		e := &entry{ValidatedEvent: &policy.ValidatedEvent{Channel: d.Channel}, readers: d.Readers}
 		e.Community = tx.Community
 		e.Traceparent = traceparent
 		if d.Channel != "" && tx.Origin.Last().Means == origin.Agent { // a card or a record, whose content the turn chose

@@ -107,11 +107,6 @@ func (t *transaction) queueEffects(b *pgx.Batch, e *entry) {
 		queueTombstones(b, e)
 		queuePinsDue(b, e.erase...)
 		t.auditDeletion(e)
-		if e.Import != nil {
-			e.withholdImported()
-		} else {
-			e.withheld = e.withheld || e.bypassesRestriction(&t.state)
-		}
 	case e.Vanish != nil:
 		queueErase(b, e.erase, true)
 		vanishRequest{e.Community, e.Event.PubKey, e.Event.CreatedAt}.queueRecord(b, e.Event.ID)
@@ -162,6 +157,7 @@ func (t *transaction) queueAppend(b *pgx.Batch, stored, unstored []*entry, cache
 			l.Events = append(l.Events, commitlog.Event{
 				Event: e.Event, JSON: e.Raw, ChannelID: e.channel.ID, ExpiresAt: e.ExpiresAt,
 				InThread: e.Reply != nil && e.Reply.InThread(), Traceparent: e.Traceparent, Origin: e.Origin,
+				Readers: e.readers,
 			})
 		} else {
 			l.Reserved++
@@ -211,6 +207,7 @@ func (t *transaction) collect(a *commitlog.Append, entries []*entry) {
 		header.AuthorizedAt = a.Time
 		header.CommittedAt = a.Time
 		header.DueAt = e.dueAt
+		header.Readers = e.readers
 		batch.Envelopes = append(batch.Envelopes, &commonv1.Envelope{Header: header, Raw: e.Raw})
 	}
 	for community, changes := range t.changes {

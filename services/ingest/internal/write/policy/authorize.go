@@ -57,8 +57,8 @@ type State struct {
 	Superseded map[EventKey]bool
 	// Targets holds the stored targets, except expired and vanished ones.
 	Targets map[EventKey]Target
-	// Subjects maps the stored subjects to their channels, or to "". It omits those with restricted readers.
-	Subjects map[SubjectKey]string
+	// Subjects holds the stored subjects. It omits those with restricted readers.
+	Subjects map[SubjectKey]StoredSubject
 	// Orphaned maps a reply's parent that is gone, but whose thread still has replies, to the
 	// thread's channel. It is separate from Targets because only a reply may refer to such an event.
 	Orphaned map[EventKey]string

@@ -23,7 +23,8 @@ import (
 //
 // A missing subject may have been private, so a comment or repost of it is refused. Notes and
 // unregistered kinds often refer to events on other relays, so an open community refuses those only
-// if they mark the missing event as a thread's root or reply.
+// if they mark the missing event as a thread's root or reply. Every community refuses an event about a hosted
+// repository that its author cannot read. That reveals only that the name is taken, as creating it would.
 type Subject struct {
 	ID      nostr.ID
 	Address Address
@@ -41,6 +42,14 @@ type Subject struct {
 type SubjectKey struct {
 	Community tenant.ID
 	Subject
+}
+
+// StoredSubject says where a subject is.
+type StoredSubject struct {
+	// Channel is empty if the subject has none, or if it is a repository whose channel has been erased.
+	Channel string
+	// Hosted is true for a repository that the community hosts.
+	Hosted bool
 }
 
 var (
@@ -123,9 +132,13 @@ func (ve *ValidatedEvent) subjectChannel(st *State) (string, Verdict) {
 	missing := false
 	isProject := ve.Event.Kind == nostr.KindProject
 	for _, s := range ve.Subjects {
-		h, stored := st.Subjects[SubjectKey{ve.Community, s}]
+		subject, stored := st.Subjects[SubjectKey{ve.Community, s}]
+		h := subject.Channel
+		readable := stored && (h != "" || !subject.Hosted) && ve.authorReads(h, st)
 		switch {
-		case !stored || !ve.authorReads(h, st):
+		case !readable && subject.Hosted && ve.Import == nil:
+			return "", noSubject
+		case !readable:
 			missing = missing || ve.requires(s, st)
 		case isProject && !st.Channels[ChannelKey{ve.Community, h}].Private:
 		case channel == "":

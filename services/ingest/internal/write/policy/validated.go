@@ -2,6 +2,7 @@ package policy
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -125,6 +126,20 @@ type Deletion struct {
 	Absent int
 }
 
+// MaxDeletionAudiences limits the channels and other sets of readers that one deletion tells. Each costs a signature.
+const MaxDeletionAudiences = 256
+
+// TooManyAudiences rejects a deletion that exceeds MaxDeletionAudiences.
+var TooManyAudiences = Invalid(fmt.Sprintf(
+	"the targets are in more than %d channels; delete them with several requests", MaxDeletionAudiences))
+
+// NoticeBytes returns an upper bound on the size of the events in which the relay can repeat parts of d.
+func (d *Deletion) NoticeBytes() int {
+	const eventBytes, targetBytes = 768, 96
+	targets := len(d.IDs) + len(d.Addresses)
+	return min(targets, MaxDeletionAudiences)*(eventBytes+EnvelopeOverhead) + targets*targetBytes
+}
+
 // Address identifies a replaceable or addressable event (NIP-01).
 type Address struct {
 	Author nostr.PubKey
@@ -227,7 +242,7 @@ func (ve *ValidatedEvent) Size() int {
 		size += SummaryBytes + EnvelopeOverhead
 	}
 	if ve.Deletion != nil {
-		size += ve.Deletion.Summaries() * (SummaryBytes + EnvelopeOverhead)
+		size += ve.Deletion.Summaries()*(SummaryBytes+EnvelopeOverhead) + ve.Deletion.NoticeBytes()
 	}
 	return size
 }

@@ -19,6 +19,8 @@ type Draft struct {
 	// Channel is the h value of the channel to store and deliver the event in, or "" for the global
 	// topic. It does not add an h tag.
 	Channel string
+	// Readers, unless it is empty, confines an event of a kind in kind.Confinable to these keys.
+	Readers [][]byte
 	// Thread is the root of the thread in Channel that the event replies to, if any. It does not add an e tag.
 	Thread nostr.ID
 	// Once skips an addressable draft if a version is already stored. A version left over from a
