@@ -23,6 +23,11 @@ var (
 	GetEarlierProfile = define[Empty, EarlierProfile](Route{
 		Pattern: "GET /api/earlier-profile", Service: Ingest, Caller: Member,
 	})
+	// ListEarlierData returns a page of what the caller's earlier keys in escrow have stored, oldest first. The
+	// caller must have signed in to the company account that had those keys.
+	ListEarlierData = define[EarlierDataQuery, EarlierDataPage](Route{
+		Pattern: "GET /api/earlier-data", Service: Ingest, Caller: Member,
+	})
 
 	// LookUpNames returns the name to show for each key that has a name or a standing. A guest gets only the keys
 	// that share a channel with it, and a token that is limited to channels only those in its channels.
@@ -40,6 +45,28 @@ var (
 type EarlierProfile struct {
 	// Event has kind 0. It is absent if there is no such profile.
 	Event RawEvent `json:"event,omitempty"`
+}
+
+// EarlierDataQuery is the request of [ListEarlierData].
+type EarlierDataQuery struct {
+	// Kind must be replaceable or addressable, such as 30300 for saved messages.
+	Kind nostr.Kind `json:"-" query:"kind"`
+	// After is the previous page's Next.
+	After string `json:"-" query:"after"`
+}
+
+// EarlierDataPage is the response of [ListEarlierData].
+type EarlierDataPage struct {
+	Items []EarlierData `json:"items"`
+	// Next is empty after the last page.
+	Next string `json:"next,omitempty"`
+}
+
+// EarlierData is an event outside any channel that an earlier key has signed.
+type EarlierData struct {
+	Event RawEvent `json:"event"`
+	// Text is the decrypted content. It is absent unless the key has encrypted that for itself (NIP-44).
+	Text string `json:"text,omitempty"`
 }
 
 // TransferMode is the value of the transfer tag in kind 9035.

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
 const (
@@ -183,4 +184,47 @@ func (c *Client) FinishSaved(ctx context.Context, prefix string) (Receipt, error
 		CreatedAt: max(time.Now().Unix(), old.CreatedAt+1),
 		Tags:      nostr.Tags{{"d", old.DTag()}, {"expiration", strconv.FormatInt(expiry.Unix(), 10)}},
 	}, content)
+}
+
+// RecoverSaved copies the saved items that the user's earlier keys in escrow have not completed, and returns their
+// number. It skips those that it has copied before.
+func (c *Client) RecoverSaved(ctx context.Context) (copied int, err error) {
+	query := api.EarlierDataQuery{Kind: nostr.KindReminder}
+	for more := true; more; more = query.After != "" {
+		page, err := api.ListEarlierData.Call(ctx, c, query)
+		if err != nil {
+			return copied, err
+		}
+		for _, item := range page.Items {
+			isNew, err := c.recoverItem(ctx, item)
+			if err != nil {
+				return copied, err
+			}
+			if isNew {
+				copied++
+			}
+		}
+		query.After = page.Next
+	}
+	return copied, nil
+}
+
+func (c *Client) recoverItem(ctx context.Context, item api.EarlierData) (copied bool, err error) {
+	old, err := wire.DecodeEvent(item.Event, wire.Limits{})
+	if err != nil {
+		return false, fmt.Errorf("decode a saved item: %w", err)
+	}
+	var content savedContent
+	if isValid := json.Unmarshal([]byte(item.Text), &content) == nil; !isValid || content.Status != "pending" {
+		return false, nil
+	}
+	own, err := Collect(c.Events(ctx, nostr.Filter{
+		Kinds: []nostr.Kind{nostr.KindReminder}, Authors: []nostr.PubKey{c.PubKey()},
+		Tags: []nostr.TagCondition{{Name: 'd', Values: []string{old.DTag()}}},
+	}))
+	if err != nil || len(own) > 0 {
+		return false, err
+	}
+	_, err = c.publishSaved(ctx, &nostr.Event{Tags: old.Tags}, json.RawMessage(item.Text))
+	return err == nil, err
 }

@@ -148,6 +148,13 @@ func (c *Client) DeleteWorkflow(ctx context.Context, id uuid.UUID) error {
 	}
 	list = slices.DeleteFunc(list, func(s Workflow) bool { return s.ID != id })
 	own := slices.IndexFunc(list, c.owns)
+	if own >= 0 {
+		// After a move of the user's account, an earlier key can have signed it. It then has that key's address.
+		if version, err := c.Event(ctx, list[own].Version); err == nil && version.PubKey != c.PubKey() {
+			list = list[own : own+1]
+			own = -1
+		}
+	}
 	var event *nostr.Event
 	switch {
 	case own >= 0:

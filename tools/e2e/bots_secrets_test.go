@@ -124,9 +124,7 @@ func TestBots_OutliveEveryDeparture(t *testing.T) {
 			f.cluster.Settle(t, f.host)
 
 			told := f.readBy(f.alice.api)
-			if name != "erased" { // that deletes the webhook
-				f.Regexp("have stopped.*\n\n- webhook `Alerts`", told)
-			}
+			f.Regexp("have stopped.*\n\n- webhook `Alerts`", told)
 			f.Regexp("still work.*\n\n- webhook `Builds`.*\n- workflow `Release`", told)
 			f.Regexp("still work.*\n\n- token `ci`", told)
 			f.True(f.works(f.token))

@@ -12,6 +12,7 @@ var identityRows = []row{
 	routeRow(api.Offboard.Route.Pattern, "", `{"dry_run":true,"pubkeys":["`+strings.Repeat("a", 64)+`"]}`, moderate, ""),
 	routeRow(api.ListTransfers.Route.Pattern, "", "", moderate, ""),
 	routeRow(api.GetEarlierProfile.Route.Pattern, "", "", enter, ""),
+	routeRow(api.ListEarlierData.Route.Pattern, "?kind=30300", "", enter, ""),
 	{
 		name: "withdraw an approval", covers: []string{api.WithdrawTransfer.Route.Pattern}, needs: moderate,
 		try: func(h *holder) bool { return h.can(http.MethodDelete, "/api/transfers/"+strings.Repeat("a", 64), "") },

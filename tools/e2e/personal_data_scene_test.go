@@ -191,7 +191,7 @@ func (o *leaverScene) writeSettings() {
 	o.publish(bob, &nostr.Event{Kind: nostr.KindGitRepository, Tags: nostr.Tags{
 		{"d", o.mark("repository")}, {"buzz-channel", "bobs"}, {"description", o.mark("description")},
 	}})
-	o.must(api.CreateWebhook.Call(ctx, bob, api.WebhookRequest{Channel: "bobs", Name: o.mark("webhook")}))
+	o.must(api.CreateWebhook.Call(ctx, bob, api.WebhookRequest{Channel: "bobs", Name: "Alerts"}))
 	grant := api.Grant{Scopes: []string{api.ScopeMessagesRead}}
 	o.must(api.CreateToken.Call(ctx, bob, api.TokenRequest{Name: o.mark("token"), Grant: grant}))
 	push := newDevice(o.T).subscription

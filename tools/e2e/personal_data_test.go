@@ -136,7 +136,7 @@ func exportsOnlyOwnData(o *leaverScene) {
 	delete(missing, "unverified") // only without -short
 	require.ElementsMatch(o, []string{
 		"wrap", "quote", "step", "output", "arguments", "read", // Olga or her agent wrote these
-		"secret", "webhook", // settings of the team's automations
+		"secret", // a setting of the team's automations
 	}, slices.Collect(maps.Keys(missing)))
 
 	o.c.Settle(o, o.host)
@@ -186,10 +186,10 @@ func leavesOnlyWhatTheGuideLists(o *leaverScene) {
 		"ingest.banned_pubkeys.pubkey", "ingest.banned_pubkeys.decided_by", "ingest.admissions.pubkey",
 		"ingest.archived_identities.pubkey", "ingest.archived_identities.replaced_by",
 		"ingest.agents.owner", "ingest.revoked_agents.owner", "ingest.credentials.issuer", "commitlog.journal.act",
-		// These are the team's channels, conversations, events and repositories.
+		// These are the team's channels, conversations, events, repositories and webhooks.
 		"ingest.channels.created_by", "ingest.channel_members.pubkey", "ingest.channel_members.added_by",
 		"ingest.events.body", "ingest.events.origin", "ingest.events.audience",
-		"media.repositories.owner", "media.repositories.pusher",
+		"media.repositories.owner", "media.repositories.pusher", "workflow.webhooks.creator",
 		// These logs and queues expire by themselves.
 		"audit.blocks.entries", "ingest.moderation_actions.pubkey", "commitlog.entries.body", "workflow.river_job.args",
 	}, o.findIDs())

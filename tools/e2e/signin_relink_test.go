@@ -89,12 +89,7 @@ func movesAccountToFirstKey(co *company) {
 	require.Equal(co, api.SignInImpact{}, co.impact())
 	co.awaitAudit("person.relinked")
 
-	require.ErrorContains(co, co.enter(second), lapsedMessage)
-	co.configure(settings)
-	require.ErrorContains(co, co.enter(second), lapsedMessage, "saving the settings must not drop the ended lease")
-	require.EqualValues(co, 1, co.count(`SELECT FROM ingest.people p
-		JOIN ingest.community_members USING (community_id, pubkey)
-		WHERE community_id = @community AND p.escrowed_key IS NOT NULL`), "the second key is kept, and is still a member")
+	require.ErrorContains(co, co.enter(second), "banned")
 }
 
 func refusesSanctionedMove(co *company) {

@@ -143,6 +143,8 @@ const (
 	AlreadyDecided Code = "already_decided"
 	// SelfApproval means that the person who started a run may not approve it.
 	SelfApproval Code = "self_approval"
+	// AuthorUnknown means that a reported event was not found, so the report cannot lead to a sanction.
+	AuthorUnknown Code = "author_unknown"
 	// RepositoryNameInvalid means that the repository's name is malformed.
 	RepositoryNameInvalid Code = "repository_name_invalid"
 	// RepositoryNameTaken means that another repository, which may be deleted or unlisted, has the name.

@@ -436,6 +436,28 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/RestoredRepository'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/earlier-data:
+    get:
+      operationId: ListEarlierData
+      tags: [identity]
+      summary: Returns a page of what the caller's earlier keys in escrow have stored, oldest first
+      description: 'The caller must have signed in to the company account that had those keys. Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters:
+        - name: kind
+          in: query
+          description: kind must be replaceable or addressable, such as 30300 for saved messages.
+          schema: {type: integer}
+        - name: after
+          in: query
+          description: after is the previous page's Next.
+          schema: {type: string}
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/EarlierDataPage'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/earlier-profile:
     get:
       operationId: GetEarlierProfile
@@ -4085,6 +4107,7 @@ components:
         - origin_invalid
         - already_decided
         - self_approval
+        - author_unknown
         - repository_name_invalid
         - repository_name_taken
         - branch_invalid
@@ -4234,6 +4257,7 @@ components:
         - `origin_invalid` means that a secret's origin is not a scheme, a host and a port.
         - `already_decided` means that the request was already decided, or has ended.
         - `self_approval` means that the person who started a run may not approve it.
+        - `author_unknown` means that a reported event was not found, so the report cannot lead to a sanction.
         - `repository_name_invalid` means that the repository's name is malformed.
         - `repository_name_taken` means that another repository, which may be deleted or unlisted, has the name.
         - `branch_invalid` means that the text is not a branch name, or a pattern of branches or tags.
@@ -4626,6 +4650,22 @@ components:
       type: object
       required: [commits]
       description: DroppedPage is a part of a repository's dropped commits.
+    EarlierData:
+      properties:
+        event: {$ref: '#/components/schemas/Event'}
+        text:
+          type: string
+          description: text is the decrypted content. It is absent unless the key has encrypted that for itself (NIP-44).
+      type: object
+      required: [event]
+      description: EarlierData is an event outside any channel that an earlier key has signed.
+    EarlierDataPage:
+      properties:
+        items: {items: {$ref: '#/components/schemas/EarlierData'}, type: array}
+        next: {type: string, description: next is empty after the last page.}
+      type: object
+      required: [items]
+      description: EarlierDataPage is the response of [ListEarlierData].
     EarlierProfile:
       properties:
         event:

@@ -138,7 +138,7 @@ test("a reactivation that stops halfway says so, and can be finished", async ({ 
   await expect(page.getByRole("row", { name: "Cy" })).toContainText("Member");
 });
 
-test("a sanction names its person, and warns if only the reporter has named them", async ({
+test("a sanction names its person, and is refused if only the reporter has named them", async ({
   owner,
   newPage,
 }) => {
@@ -153,7 +153,9 @@ test("a sanction names its person, and warns if only the reporter has named them
   await sam.publish(Kind.Deletion, { ...general, e: spam });
   await page.reload();
   await button(page, "Ban author").click();
-  await check(page, "unchecked-author", "The reporter has named Ben");
+  await expect.soft(page.getByRole("dialog")).not.toContainText("Ben");
+  await button(page, "Confirm").click();
+  await check(page, "unknown-author", "its author is unknown");
 });
 
 test("dismissing a report does not replace another moderator's decision", async ({ owner, newPage }) => {

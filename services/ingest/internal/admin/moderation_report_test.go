@@ -55,8 +55,7 @@ SELECT coalesce((SELECT status || ' ' || action FROM ingest.report_decisions
 		"the event must be banned")
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.decided_reports WHERE target_id = $1`, bad.Event.ID[:]))
 	f.EmptyTrash()
-	require.Equal(t, moderation.OwnerProtected, resolve("admin", report, "resolved", "ban"),
-		"once the event is erased, the p tag applies")
+	require.Equal(t, moderation.ReportAuthorUnknown, resolve("admin", report, "resolved", "ban"))
 
 	require.Empty(t, *revocations)
 	require.Equal(t, policy.Verdict{}, resolve("admin", userReport, "resolved", "kick"))

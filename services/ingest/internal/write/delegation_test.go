@@ -25,7 +25,7 @@ var inertColumns = map[string][]string{
 		"media.blobs", "media.uploads", "media.key_usage", "media.blocked", "media.packs",
 		"media.waiting_objects", "media.waiting_usage", "media.pushed_bytes",
 		"workflow.skips", "workflow.webhook_deliveries", "workflow.webhook_threads", "ingest.message_requests",
-		"ingest.member_notifications", "ingest.group_syncs last_key",
+		"ingest.member_notifications", "ingest.group_syncs last_key", "ingest.people moved_to",
 	},
 	"only takes access away": {
 		"ingest.banned_pubkeys", "ingest.timeouts", "ingest.banned_events", "ingest.decided_reports",

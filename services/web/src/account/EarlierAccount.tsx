@@ -113,12 +113,12 @@ function SecondAccount() {
       >
         <Text>
           {t(
-            "After the move, you have this key's channels and messages. Your other devices then need a copy of this key.",
+            "The other account is signed out everywhere. Your other devices then need a copy of this key.",
           )}
         </Text>
         <Text>
           {t(
-            "The other account is signed out everywhere, and you can no longer open it. Its tokens and agents end. Its messages stay, and nothing is merged or deleted.",
+            "If the relay keeps the other key for you, its channels, conversations, agents, webhooks and workflows move to this key. Otherwise, they stay with it. Nothing is deleted.",
           )}
         </Text>
       </Form>

@@ -25,7 +25,7 @@ import { refreshOpenReports } from "./openReports";
 interface Case extends Report {
   message?: Event;
   edit?: Event;
-  /** The key that the reporter gave as the author's. The relay sanctions it if it cannot find the content. */
+  /** The key in the report's p tag. It counts only if the report names no event. */
   accused?: string;
 }
 
@@ -214,19 +214,10 @@ function ReportCard({ report, onChange }: { report: Case; onChange(): Promise<Ca
   );
 }
 
-/** Says whom a ban or a timeout will affect. */
-function Sanctioned({ target, target_kind, message, accused }: Case) {
-  const known = target_kind === "pubkey" ? target : message?.pubkey;
-  if (known) return <Person pubkey={known} />;
-  if (!accused) return null;
-  return (
-    <Text data-tone="warn">
-      {tRich(
-        "You cannot check who wrote this. The reporter has named {name}, who is affected if the relay cannot find the author.",
-        { name: <Name pubkey={accused} /> },
-      )}
-    </Text>
-  );
+/** Says whom a ban or a timeout will affect. The relay alone knows who wrote a message that is not shown. */
+function Sanctioned({ target_kind, message, accused }: Case) {
+  const person = target_kind === "event" ? message?.pubkey : accused;
+  return person ? <Person pubkey={person} /> : null;
 }
 
 function Target({ target, target_kind, message, edit }: Case) {

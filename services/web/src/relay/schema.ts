@@ -492,6 +492,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/earlier-data": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns a page of what the caller's earlier keys in escrow have stored, oldest first
+         * @description The caller must have signed in to the company account that had those keys. Caller: member.
+         */
+        get: operations["ListEarlierData"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/earlier-profile": {
         parameters: {
             query?: never;
@@ -4444,12 +4464,13 @@ export interface components {
          *     - `origin_invalid` means that a secret's origin is not a scheme, a host and a port.
          *     - `already_decided` means that the request was already decided, or has ended.
          *     - `self_approval` means that the person who started a run may not approve it.
+         *     - `author_unknown` means that a reported event was not found, so the report cannot lead to a sanction.
          *     - `repository_name_invalid` means that the repository's name is malformed.
          *     - `repository_name_taken` means that another repository, which may be deleted or unlisted, has the name.
          *     - `branch_invalid` means that the text is not a branch name, or a pattern of branches or tags.
          * @enum {string}
          */
-        Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "incomplete" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "metadata_not_removed" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "approval_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "accounts_stranded" | "declared" | "clock_skew" | "banned" | "sign_in_required" | "first_sign_in" | "second_account" | "key_self_held" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_read_only" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "event_removed" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required" | "name_required" | "name_invalid" | "text_too_long" | "number_too_large" | "too_many_items" | "lifetime_too_long" | "quota_reached" | "huddle_limit" | "huddle_ended" | "channel_name_taken" | "channel_name_archived" | "name_taken" | "name_managed" | "handle_invalid" | "icon_invalid" | "network_invalid" | "scopes_empty" | "scope_not_per_channel" | "default_channel_invalid" | "email_invalid" | "email_disabled" | "email_managed" | "email_limit" | "code_wrong" | "code_expired" | "quiet_hours_invalid" | "time_zone_unknown" | "too_many_keywords" | "keyword_invalid" | "too_many_levels" | "pause_too_long" | "not_for_guests" | "target_not_person" | "agent_role_too_high" | "agents_disabled" | "escrow_disabled" | "owner_cannot_leave" | "records_kept" | "key_export_disabled" | "target_outranks" | "target_deactivated" | "target_offboarded" | "key_replaced" | "key_in_use" | "recovery_code_invalid" | "second_admin_required" | "takeover_disabled" | "account_not_admitted" | "account_deactivated" | "other_account" | "sign_in_expired" | "issuer_unusable" | "domain_invalid" | "command_taken" | "workflow_disabled" | "workflow_owner_required" | "secret_invalid" | "origin_invalid" | "already_decided" | "self_approval" | "repository_name_invalid" | "repository_name_taken" | "branch_invalid";
+        Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "incomplete" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "metadata_not_removed" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "approval_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "accounts_stranded" | "declared" | "clock_skew" | "banned" | "sign_in_required" | "first_sign_in" | "second_account" | "key_self_held" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_read_only" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "event_removed" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required" | "name_required" | "name_invalid" | "text_too_long" | "number_too_large" | "too_many_items" | "lifetime_too_long" | "quota_reached" | "huddle_limit" | "huddle_ended" | "channel_name_taken" | "channel_name_archived" | "name_taken" | "name_managed" | "handle_invalid" | "icon_invalid" | "network_invalid" | "scopes_empty" | "scope_not_per_channel" | "default_channel_invalid" | "email_invalid" | "email_disabled" | "email_managed" | "email_limit" | "code_wrong" | "code_expired" | "quiet_hours_invalid" | "time_zone_unknown" | "too_many_keywords" | "keyword_invalid" | "too_many_levels" | "pause_too_long" | "not_for_guests" | "target_not_person" | "agent_role_too_high" | "agents_disabled" | "escrow_disabled" | "owner_cannot_leave" | "records_kept" | "key_export_disabled" | "target_outranks" | "target_deactivated" | "target_offboarded" | "key_replaced" | "key_in_use" | "recovery_code_invalid" | "second_admin_required" | "takeover_disabled" | "account_not_admitted" | "account_deactivated" | "other_account" | "sign_in_expired" | "issuer_unusable" | "domain_invalid" | "command_taken" | "workflow_disabled" | "workflow_owner_required" | "secret_invalid" | "origin_invalid" | "already_decided" | "self_approval" | "author_unknown" | "repository_name_invalid" | "repository_name_taken" | "branch_invalid";
         /** @description Command describes a message that starts a workflow, such as "/deploy api 1.5". */
         Command: {
             /** @description name has no slash. */
@@ -4731,6 +4752,18 @@ export interface components {
             commits: components["schemas"]["DroppedCommit"][];
             /** @description next is set if more commits may follow. */
             next?: number;
+        };
+        /** @description EarlierData is an event outside any channel that an earlier key has signed. */
+        EarlierData: {
+            event: components["schemas"]["Event"];
+            /** @description text is the decrypted content. It is absent unless the key has encrypted that for itself (NIP-44). */
+            text?: string;
+        };
+        /** @description EarlierDataPage is the response of [ListEarlierData]. */
+        EarlierDataPage: {
+            items: components["schemas"]["EarlierData"][];
+            /** @description next is empty after the last page. */
+            next?: string;
         };
         /** @description EarlierProfile is the response of [GetEarlierProfile]. */
         EarlierProfile: {
@@ -6710,6 +6743,8 @@ export type Device = components['schemas']['Device'];
 export type Diff = components['schemas']['Diff'];
 export type DroppedCommit = components['schemas']['DroppedCommit'];
 export type DroppedPage = components['schemas']['DroppedPage'];
+export type EarlierData = components['schemas']['EarlierData'];
+export type EarlierDataPage = components['schemas']['EarlierDataPage'];
 export type EarlierProfile = components['schemas']['EarlierProfile'];
 export type Email = components['schemas']['Email'];
 export type EmailRequest = components['schemas']['EmailRequest'];
@@ -7521,6 +7556,32 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["RestoredRepository"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ListEarlierData: {
+        parameters: {
+            query?: {
+                /** @description kind must be replaceable or addressable, such as 30300 for saved messages. */
+                kind?: number;
+                /** @description after is the previous page's Next. */
+                after?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EarlierDataPage"];
                 };
             };
             default: components["responses"]["Error"];

@@ -36,6 +36,7 @@ import { ShowMore } from "../ui/ShowMore";
 import { Async, Empty, Status } from "../ui/states";
 import { offerUndo, UndoBar } from "../ui/undo";
 import { hideReminderNotice } from ".";
+import { EarlierItems } from "./Earlier";
 
 const pageSize = 25;
 
@@ -91,6 +92,7 @@ export function Saved() {
   return (
     <>
       <Page title={t("Saved")}>
+        {list.data && <EarlierItems />}
         <Async result={list}>
           {() => <Async result={result}>{(entries) => <Sections entries={entries} />}</Async>}
         </Async>

@@ -58,6 +58,9 @@ const isOpen = (item: Event) => dueAt(item) > 0 || !tagValue(item, "expiration")
 
 export const useDueCount = () => useItems((items) => Object.values(items).filter(isDue).length);
 
+/** Returns the d tags of all loaded items, including completed ones. */
+export const useAddresses = () => Object.keys(useItems());
+
 /** Returns the items that are not completed: those with a reminder by its time, and then the newest. */
 export function useOpenItems(): Event[] {
   const rank = (item: Event) => dueAt(item) || Number.MAX_SAFE_INTEGER;

@@ -89,6 +89,9 @@ export function mistakes(limit: number, name: string) {
     origin_invalid: t("Enter an origin without a path, such as https://api.example.com."),
     already_decided: t("This request was already decided, or has ended."),
     self_approval: t("You started this run, so someone else must approve it."),
+    author_unknown: t(
+      "The message was not found, so its author is unknown. If you know who wrote it, choose them under Members.",
+    ),
     repository_name_invalid: t(
       "A repository's name has 1 to 64 letters, digits, dots, dashes or underscores.",
     ),

@@ -14,8 +14,7 @@ import (
 const (
 	whereChannelDeleted = `NOT EXISTS (SELECT FROM workflow.webhook_channels_by_id(t.community_id, t.channel_id))`
 
-	wherePurged = `community_id = @community AND public.whole_community(community_id) AND (@user::bytea IS NULL
-    OR creator = @user AND created_at < @before)`
+	wherePurged = `community_id = @community AND public.whole_community(community_id) AND @user::bytea IS NULL`
 )
 
 var sqlPruneWebhookDeliveries = stmt.Query1[clock.Time, sweep.Batch](
@@ -30,8 +29,7 @@ var sqlPruneWebhooks = stmt.Query0[sweep.Batch](
 	sweep.Delete("webhooks", whereChannelDeleted), stmt.Scans("webhooks"))
 
 var sqlPurgeWebhooks = stmt.Query[sweep.Scope, sweep.Batch](
-	sweep.Delete("webhooks", wherePurged), stmt.ScansCommunity("webhooks"),
-	stmt.WallClock("the time is that of the request"))
+	sweep.Delete("webhooks", wherePurged), stmt.ScansCommunity("webhooks"))
 
 // Prune deletes a batch of expired deliveries and threads, and of deleted channels' webhooks.
 func (s *Service) Prune(ctx context.Context, log *slog.Logger, now clock.Time) (more bool, err error) {
@@ -42,7 +40,8 @@ func (s *Service) Prune(ctx context.Context, log *slog.Logger, now clock.Time) (
 	)
 }
 
-// Purge deletes a batch of a community's or a user's webhooks. It implements commitlog.Consumer.Purge.
+// Purge deletes a batch of a community's webhooks. It implements commitlog.Consumer.Purge. Those of an erased user
+// belong to their channels, and stay suspended.
 func (s *Service) Purge(ctx context.Context, p commitlog.Purge) (done bool, err error) {
 	return sweep.Purge(ctx, s.db, sqlPurgeWebhooks(sweep.ScopeOf(p)))
 }

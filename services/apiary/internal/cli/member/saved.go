@@ -11,9 +11,10 @@ import (
 
 // savedCommands manage the user's saved messages and reminders (NIP-ER).
 type savedCommands struct {
-	List savedListCmd `cmd:"" help:"List your saved messages."`
-	Add  savedAddCmd  `cmd:"" help:"Save a message and print the item's ID."`
-	Done savedDoneCmd `cmd:"" help:"Remove an item from the list, and cancel its reminder."`
+	List    savedListCmd    `cmd:"" help:"List your saved messages."`
+	Add     savedAddCmd     `cmd:"" help:"Save a message and print the item's ID."`
+	Done    savedDoneCmd    `cmd:"" help:"Remove an item from the list, and cancel its reminder."`
+	Recover savedRecoverCmd `cmd:"" help:"Copy the saved messages of the key that your company account had before."`
 }
 
 // fromNow returns the time after d, or zero if the flag was not set.
@@ -79,5 +80,19 @@ type savedDoneCmd struct {
 func (c *savedDoneCmd) Run(ctx context.Context, env command.Env) error {
 	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
 		return relay.FinishSaved(ctx, c.Item)
+	})
+}
+
+type savedRecoverCmd struct {
+	command.RequestFlags `embed:""`
+}
+
+func (c *savedRecoverCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "recover saved messages", func(ctx context.Context, relay *sdk.Client) error {
+		copied, err := relay.RecoverSaved(ctx)
+		if err != nil {
+			return err
+		}
+		return env.Print(map[string]int{"recovered": copied}, "saved messages recovered: %d", copied)
 	})
 }

@@ -212,6 +212,7 @@ func (s *Store) Handle(m *httpapi.Mux) {
 	m.Handle(api.ListTransfers, s.ListTransfers)
 	m.Handle(api.WithdrawTransfer, s.WithdrawTransfer)
 	m.Handle(api.GetEarlierProfile, s.earlierProfile)
+	m.Handle(api.ListEarlierData, s.earlierData)
 }
 
 // ListTransfers implements api.ListTransfers.

@@ -46,11 +46,13 @@ func New(db *events.Store, accounts *account.Store, features *command.Registry) 
 	return &Store{db: db, people: accounts, features: features}
 }
 
-// Register adds the archive commands to r, and makes a sign-in claim the authors that have its address.
+// Register adds the archive commands to r. It makes a sign-in claim the authors that have its address, and replace the
+// key in escrow that it moves an account from.
 func (s *Store) Register(r *command.Registry) {
 	r.Register(s.archiveHandler(nostr.KindIdentityArchiveRequest, audit.IdentityArchived))
 	r.Register(s.archiveHandler(nostr.KindIdentityUnarchiveRequest, audit.IdentityUnarchived))
 	r.OnVanish(func(ctx context.Context, tx *txn.Tx) error { return forgetEmails(ctx, tx, tx.Actor) })
+	s.people.OnMerge(s.merge)
 	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
 		_, err := s.ClaimByEmail(ctx, tx, p.PubKey, p.VerifiedEmail)
 		return err

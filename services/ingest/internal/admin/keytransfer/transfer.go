@@ -169,7 +169,7 @@ func (s *Store) rebind(
 	case sanctions.Any():
 		return k.New, account.EndLease(ctx, tx, person, account.KeyReplaced)
 	}
-	return k.New, account.Detach(ctx, tx, person)
+	return k.New, s.people.Detach(ctx, tx, person)
 }
 
 // checkSuccessor checks that a replacement key is fresh and has consented. Clients show the old key's
@@ -234,6 +234,18 @@ func approved(object audit.Object, approvers []nostr.PubKey) audit.Object {
 	return object.With("approved_by", strings.Join(keys, ","))
 }
 
+// merge replaces a key in escrow with the key that its account has moved to. It needs no moderator.
+func (s *Store) merge(ctx context.Context, tx *txn.Tx, m account.Move) error {
+	announcement := txn.Draft{Kind: nostr.KindIdentityArchived, Tags: nostr.Tags{
+		{"-"}, {"p", m.From.String()}, {"consent", "relay"}, {"reason", "moved"},
+	}}
+	k := command.Replacement{Old: m.From, New: m.To, Merge: true}
+	if err := s.transfer(ctx, tx, k, nil, announcement); err != nil {
+		return err
+	}
+	return emitList(ctx, tx)
+}
+
 // transfer retires k.Old and moves its access to k.New. It completes and emits the announcement.
 func (s *Store) transfer(
 	ctx context.Context, tx *txn.Tx, k command.Replacement, approvers []nostr.PubKey, announcement txn.Draft,
@@ -251,7 +263,7 @@ func (s *Store) transfer(
 	if err := channel.ReplaceMember(ctx, tx, k); err != nil {
 		return err
 	}
-	if err := membership.Inherit(ctx, tx, k.Old, k.New); err != nil {
+	if err := membership.Inherit(ctx, tx, k); err != nil {
 		return err
 	}
 	if err := s.features.Replace(ctx, tx, k); err != nil {
@@ -267,7 +279,9 @@ func (s *Store) transfer(
 			return err
 		}
 	}
-	s.record(ctx, tx, action, approved(audit.User(k.Old).With("replaced_by", k.New.String()), approvers))
+	if !k.Merge { // that has its own record, after which a restore need not ban the old key
+		s.record(ctx, tx, action, approved(audit.User(k.Old).With("replaced_by", k.New.String()), approvers))
+	}
 	announcement.Tags = append(announcement.Tags, nostr.Tag{"replaced-by", k.New.String()}, nostr.Tag{"transfer"})
 	tx.Emit(announcement)
 	return tx.BumpACL(ctx)

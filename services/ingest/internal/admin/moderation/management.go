@@ -197,7 +197,7 @@ func UnallowPubKey(pubkey nostr.PubKey) Change {
 		entry:  modlog.Entry{Action: modlog.Kick, PubKey: pubkey[:]},
 		action: audit.MemberRemoved, object: audit.User(pubkey),
 		apply: func(ctx context.Context, tx *changeTx) error {
-			err := asError(authorize(ctx, tx.Tx, pubkey, stepup.None))
+			err := asError(authorizeWithAgents(ctx, tx.Tx, pubkey, stepup.None))
 			if err == nil {
 				tx.result.AdmittedBy, err = membership.Kick(ctx, tx.Tx, pubkey)
 			}

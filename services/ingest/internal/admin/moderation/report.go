@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -86,6 +87,9 @@ var (
 	ReportHasNoEvent = policy.Invalid("the report does not reference an event")
 	// ReportHasNoUser rejects a sanction for a report that identifies no user.
 	ReportHasNoUser = policy.Invalid("the report does not identify a user")
+	// ReportAuthorUnknown rejects a sanction for a report about an event that the relay cannot attribute.
+	ReportAuthorUnknown = policy.Invalid("the reported event was not found, so its author is unknown; " +
+		"dismiss the report, and sanction the person directly if you know who it was").WithCode(errcode.AuthorUnknown)
 )
 
 // ResolveReport is the payload of kind 9044, which decides a report (NIP-56) and applies the
@@ -200,7 +204,10 @@ func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target
 		return policy.Verdict{}, nil
 	case ReportKick, ReportBan, ReportTimeout:
 	}
-	if target.pubkey == nil {
+	switch {
+	case target.pubkey == nil && target.event != nil:
+		return ReportAuthorUnknown, nil
+	case target.pubkey == nil:
 		return ReportHasNoUser, nil
 	}
 	user, err := tx.CurrentKey(ctx, *target.pubkey)
@@ -209,8 +216,8 @@ func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target
 	}
 	s := &Sanction{Target: user, Reason: r.Reason, Until: r.Until}
 	switch r.Action {
-	case ReportKick: // it ignores the target's agents, because those that are members themselves are not removed
-		if v, err := authorize(ctx, tx, s.Target, stepup.None); err != nil || !v.Accepted() {
+	case ReportKick:
+		if v, err := authorizeWithAgents(ctx, tx, s.Target, stepup.None); err != nil || !v.Accepted() {
 			return v, err
 		}
 		tx.Audit(audit.MemberRemoved, sanctionObject(tx, s))
@@ -272,8 +279,8 @@ type reportTarget struct {
 	blobs  []blossom.Hash
 }
 
-// readReportTarget looks up a report. The reporter's p tag is untrusted, so the user is taken from
-// the reported event if that is still stored, and the moderator may act on it.
+// readReportTarget looks up a report. Only the reporter vouches for the p tag, so the user of a report about an
+// event is that event's author. There is none unless the event is still stored, and the moderator may act on it.
 func readReportTarget(ctx context.Context, tx *txn.Tx, report nostr.ID) (target reportTarget, found bool, err error) {
 	var raw commitlog.JSON
 	switch err := sqlReport(tx.Community, report).Scan(ctx, tx.Conn, &raw); {
@@ -302,6 +309,7 @@ func readReportTarget(ctx context.Context, tx *txn.Tx, report nostr.ID) (target 
 		return target, true, nil //nolint:nilerr // the report references no event
 	}
 	target.event = &id
+	target.pubkey = nil
 	row, reported, err := readTarget(ctx, tx, id)
 	if err != nil {
 		return target, false, err

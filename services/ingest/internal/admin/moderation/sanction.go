@@ -5,10 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
-	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
@@ -22,13 +19,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
-
-// sqlAgentRole returns the highest moderator role among an owner's agents.
-var sqlAgentRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`
-SELECT m.role FROM ingest.agents a
-JOIN ingest.community_members_by_pubkey(a.community_id, a.pubkey) AS m ON `+access.ModeratorRole("m.role")+`
-WHERE a.owner = $2 AND a.community_id = $1
-ORDER BY m.role DESC LIMIT 1`, stmt.Uses("agents_owner"))
 
 type banPubKeyArgs struct {
 	Community tenant.ID
@@ -160,7 +150,7 @@ func authorize(ctx context.Context, tx *txn.Tx, target nostr.PubKey, e stepup.Ex
 }
 
 // authorizeWithAgents checks that the actor may sanction target and all of target's agents, which
-// inherit bans and timeouts. Nobody may sanction the relay.
+// share its bans, timeouts and removal. Nobody may sanction the relay.
 func authorizeWithAgents(
 	ctx context.Context, tx *txn.Tx, target nostr.PubKey, e stepup.Exemption,
 ) (policy.Verdict, error) {
@@ -171,12 +161,9 @@ func authorizeWithAgents(
 	if tx.Key != nil && target == tx.Key.PubKey() {
 		return RelayProtected, nil
 	}
-	var agent policy.Role
-	switch err := sqlAgentRole(tx.Community, target).Scan(ctx, tx.Conn, &agent); {
-	case errors.Is(err, pgx.ErrNoRows):
-		return v, nil
-	case err != nil:
-		return v, fmt.Errorf("read agent roles: %w", err)
+	agent, err := membership.AgentRole(ctx, tx.Reader, target)
+	if err != nil || agent == "" {
+		return v, err
 	}
 	actor, err := tx.ActiveRole(ctx, tx.Actor)
 	return authorizeRoles(actor, agent), err

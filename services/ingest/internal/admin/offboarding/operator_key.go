@@ -93,10 +93,11 @@ func handOver(ctx context.Context, tx *txn.Tx, old, key nostr.PubKey) (removed n
 	if err != nil {
 		return removed, err
 	}
-	if err := channel.ReplaceMember(ctx, tx, command.Replacement{Old: old, New: key, Takeover: true}); err != nil {
+	k := command.Replacement{Old: old, New: key, Takeover: true}
+	if err := channel.ReplaceMember(ctx, tx, k); err != nil {
 		return removed, err
 	}
-	if err := membership.Inherit(ctx, tx, old, key); err != nil {
+	if err := membership.Inherit(ctx, tx, k); err != nil {
 		return removed, err
 	}
 	after, err := tx.StoredRole(ctx, key)

@@ -26,7 +26,7 @@ func (s *Server) reinstate(ctx context.Context, tx *txn.Tx, name string) (out ap
 		}
 	}
 	if !byKey { // an operator who names a current key vouches for it
-		if out.KeyDetached, err = account.DetachUnusableKey(ctx, tx, p); err != nil {
+		if out.KeyDetached, err = s.Accounts.DetachUnusableKey(ctx, tx, p); err != nil {
 			return out, err
 		}
 	}

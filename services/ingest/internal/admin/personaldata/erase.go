@@ -16,10 +16,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/offboarding"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/bots"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/delegation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -215,6 +217,14 @@ func (s *Server) erase(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) err
 	if err := membership.Remove(ctx, tx, keys[0]); err != nil {
 		return err
 	}
+	for _, key := range keys[1:] {
+		if err := dismissShelved(ctx, tx, key); err != nil {
+			return err
+		}
+	}
+	if err := bots.AnnounceErasure(ctx, tx, keys); err != nil {
+		return err
+	}
 	for _, key := range keys {
 		if err := account.Erase(ctx, tx, key); err != nil {
 			return err
@@ -229,6 +239,17 @@ func (s *Server) erase(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) err
 	}
 	tx.Effects.Committed = append(tx.Effects.Committed, s.Wake)
 	return nil
+}
+
+// dismissShelved removes a key that the person's account has left without a replacement, with the key's agents.
+func dismissShelved(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
+	if current, err := tx.CurrentKey(ctx, key); err != nil || current != key {
+		return err
+	}
+	if err := delegation.RevokeAgents(ctx, tx, key); err != nil {
+		return err
+	}
+	return membership.Remove(ctx, tx, key)
 }
 
 func refuseUnderHold(ctx context.Context, r txn.Reader) error {

@@ -21,6 +21,7 @@ package personaldata
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -29,6 +30,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -68,15 +70,42 @@ func keysOf(ctx context.Context, r txn.Reader, key nostr.PubKey) ([]nostr.PubKey
 	case isRelay:
 		return nil, errRelayKey
 	}
-	current, err := r.CurrentKey(ctx, key)
+	moves, err := account.Moves(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	replaced, err := sqlReplacedKeys(r.Community, current).All(ctx, r.Conn)
+	current, err := latestKey(ctx, r, key, moves)
 	if err != nil {
-		return nil, fmt.Errorf("read replaced keys: %w", err)
+		return nil, err
 	}
-	return append([]nostr.PubKey{current}, replaced...), nil
+	keys := []nostr.PubKey{current}
+	for i := 0; i < len(keys); i++ {
+		earlier, err := sqlReplacedKeys(r.Community, keys[i]).All(ctx, r.Conn)
+		if err != nil {
+			return nil, fmt.Errorf("read replaced keys: %w", err)
+		}
+		for _, m := range moves {
+			if m.To == keys[i] {
+				earlier = append(earlier, m.From)
+			}
+		}
+		for _, key := range earlier {
+			if !slices.Contains(keys, key) {
+				keys = append(keys, key)
+			}
+		}
+	}
+	return keys, nil
+}
+
+// latestKey follows a key's replacements and the moves of its account. It uses each move once, so a cycle ends.
+func latestKey(ctx context.Context, r txn.Reader, key nostr.PubKey, moves []account.Move) (nostr.PubKey, error) {
+	current, err := r.CurrentKey(ctx, key)
+	i := slices.IndexFunc(moves, func(m account.Move) bool { return m.From == current })
+	if err != nil || i < 0 {
+		return current, err
+	}
+	return latestKey(ctx, r, moves[i].To, slices.Concat(moves[:i], moves[i+1:]))
 }
 
 // read calls fn without locks, with the keys of the person that q selects.

@@ -39,6 +39,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/delegation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
@@ -142,6 +143,11 @@ func Register(r *command.Registry) {
 			return err
 		}
 		if err := tx.Run(ctx, "forget Slack ID", sqlForgetSlackID(tx.Community, tx.Actor)); err != nil {
+			return err
+		}
+		// Other systems depend on a webhook, so it stays for its channel's admins to resume.
+		suspend := delegation.SuspendWebhooks(tx.Community, [][]byte{tx.Actor[:]})
+		if err := tx.Run(ctx, "stop webhooks", suspend); err != nil {
 			return err
 		}
 		return tx.Run(ctx, "forget issuer", sqlForgetIssuer(tx.Community, tx.Actor))

@@ -187,6 +187,8 @@ func saveWorkflow(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, erro
 		warnings = append(warnings, takeoverWarning)
 	case row.Version == "":
 		err = tx.Run(ctx, "expire replaced workflow", sqlExpirePredecessors(tx.Community, s.id, tx.Actor))
+	default:
+		err = tx.Run(ctx, "expire previous version", sqlExpireVersion(tx.Community, row.Version, tx.Actor))
 	}
 	if err != nil {
 		return policy.Verdict{}, err

@@ -17,9 +17,11 @@ import (
 const takeoverWarning = "the workflow was another person's and is now yours; its stored secrets were deleted, " +
 	"and its unfinished runs will be canceled"
 
-// The previous owner's event has another address, so the new one does not replace it.
-var sqlExpireVersion = stmt.Exec2[tenant.ID, string](`
-UPDATE ingest.events SET expires_at = ` + access.EraseNow + ` WHERE community_id = $1 AND id = decode($2, 'hex')`)
+// sqlExpireVersion expires event $2 unless key $3 has signed it. It then has another address, so a new version does
+// not replace it. That is the case after a takeover, and after the owner has moved their account to key $3.
+var sqlExpireVersion = stmt.Exec3[tenant.ID, string, nostr.PubKey](`
+UPDATE ingest.events SET expires_at = ` + access.EraseNow + `
+WHERE community_id = $1 AND id = decode($2, 'hex') AND pubkey <> $3`)
 
 // sqlTakeOver remembers who received the webhook secret, which stays valid.
 var sqlTakeOver = stmt.Exec2[uuid.UUID, nostr.PubKey](`
@@ -43,7 +45,7 @@ func takeOver(ctx context.Context, tx *txn.Tx, row *currentRow) error {
 		return err
 	}
 	row.SigningKey = nil
-	if err := tx.Run(ctx, "expire previous version", sqlExpireVersion(tx.Community, row.Version)); err != nil {
+	if err := tx.Run(ctx, "expire previous version", sqlExpireVersion(tx.Community, row.Version, tx.Actor)); err != nil {
 		return err
 	}
 	return tx.Run(ctx, "take over workflow", sqlTakeOver(row.Key, tx.Actor))

@@ -36,13 +36,15 @@ type channelEventRow struct {
 }
 
 // sqlChannelEvent returns an event in the channel that is visible, or that is hidden and by @actor, and whether an
-// agent of @actor wrote it.
+// agent of @actor wrote it. A workflow that @actor has from a merged key counts as such an event.
 var sqlChannelEvent = stmt.Query[channelEventArgs, channelEventRow](`
-SELECT e.body, ` + access.Owns("@community", "@actor", "e.pubkey") + ` AS owns_author
+SELECT e.body, `+access.Owns("@community", "@actor", "e.pubkey")+` OR e.kind = 30620 AND EXISTS (
+    SELECT FROM workflow.definitions d WHERE d.community_id = @community AND d.channel_id = @channel_id
+        AND d.version = e.id AND d.owner IS NOT DISTINCT FROM @actor OFFSET 0) AS owns_author
 FROM ingest.events e
 WHERE e.community_id = @community AND e.id = @id AND e.channel_id IS NOT DISTINCT FROM @channel_id
-    AND (` + access.Live("@community", "e", access.DatabaseTime) + `
-        OR e.pubkey = @actor AND ` + access.Hidden("e") + `)`)
+    AND (`+access.Live("@community", "e", access.DatabaseTime)+`
+        OR e.pubkey = @actor AND `+access.Hidden("e")+`)`, stmt.Uses("definitions_channel"))
 
 type banChannelEventArgs struct {
 	Community tenant.ID

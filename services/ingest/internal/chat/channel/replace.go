@@ -161,6 +161,9 @@ func keyMessage(ch *Channel, n notice) txn.Draft {
 	}}
 	d.Content = link(n.Replacement) + " now has the place of " + link(n.Target) + " here. "
 	switch {
+	case n.Actor == "" && n.Type == keyReplaced:
+		d.Content += "They hold both keys, and have moved their company account."
+		return d
 	case n.Actor == "":
 		d.Content += "They verified the imported author's email address."
 		return d

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -68,6 +69,11 @@ FROM ingest.communities c
 LEFT JOIN ingest.agents known ON known.community_id = c.id AND known.pubkey = @agent
 WHERE c.id = @community AND c.archived_at IS NULL`, stmt.Uses("agents_owner", "revoked_agents_pkey"))
 
+// sqlHasMoved reports whether key $2 was replaced by key $3, because its account has moved there.
+var sqlHasMoved = stmt.Query3[tenant.ID, nostr.PubKey, nostr.PubKey, bool](`
+SELECT EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND pubkey = $2 AND moved_to = $3)
+    AND ` + access.CurrentKey("$1", "$2") + ` = $3`)
+
 type attestArgs struct {
 	Community   tenant.ID
 	Agent       nostr.PubKey
@@ -97,6 +103,12 @@ var sqlAgentsOf = stmt.Query2[tenant.ID, nostr.PubKey, agentsOfRow](`
 SELECT a.pubkey, EXISTS (SELECT FROM ingest.community_members_by_pubkey($1, a.pubkey)) AS member
 FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1
 ORDER BY a.pubkey`, stmt.Uses("agents_owner"))
+
+// sqlAgentRole relies on "owner" sorting after "admin".
+var sqlAgentRole = stmt.Query2[tenant.ID, nostr.PubKey, policy.Role](`
+SELECT coalesce(max(m.role), '') FROM ingest.agents a
+JOIN ingest.community_members_by_pubkey(a.community_id, a.pubkey) AS m ON `+access.ModeratorRole("m.role")+`
+WHERE a.owner = $2 AND a.community_id = $1`, stmt.Uses("agents_owner"))
 
 type expiredAttestationsRow struct {
 	Communities []tenant.ID
@@ -231,6 +243,14 @@ func (s *Store) Attest(ctx context.Context, a Attestation, maxAgents int) (uint6
 	}
 	var st attestationState
 	err = s.db.Retry(ctx, func(conn *pgx.Conn) (err error) {
+		if st, err = readAttestationState(ctx, conn, a, maxAgents); err != nil || !st.lockedOut || st.owner == nil {
+			return err
+		}
+		// The agents of a merged key still present its attestations. It attests no others.
+		if merged, err := sqlHasMoved(a.Community, a.Owner, *st.owner).One(ctx, conn); err != nil || !merged {
+			return err
+		}
+		a.Owner = *st.owner
 		st, err = readAttestationState(ctx, conn, a, maxAgents)
 		return err
 	})
@@ -308,6 +328,16 @@ func agentsOf(ctx context.Context, tx *txn.Tx, owner nostr.PubKey) (all, depende
 		return nil, nil, fmt.Errorf("read agents: %w", err)
 	}
 	return all, dependent, nil
+}
+
+// AgentRole returns the highest moderator role among an owner's agents, or "". Whoever takes the owner's access takes
+// theirs too.
+func AgentRole(ctx context.Context, r txn.Reader, owner nostr.PubKey) (policy.Role, error) {
+	role, err := sqlAgentRole(r.Community, owner).One(ctx, r.Conn)
+	if err != nil {
+		return "", fmt.Errorf("read agent roles: %w", err)
+	}
+	return role, nil
 }
 
 // ExpireAttestations processes up to limit expired attestations in each of up to limit communities,

@@ -179,6 +179,13 @@ func removeMember(ctx context.Context, tx *txn.Tx, r *RemoveMember) (policy.Verd
 	if err != nil {
 		return policy.Verdict{}, err
 	}
+	agent, err := AgentRole(ctx, tx.Reader, r.Target)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if target != "" && IsHigher(agent, target) {
+		target = agent
+	}
 	if v := r.authorize(tx.Actor, actor, target); !v.Accepted() {
 		return v, nil
 	}

@@ -198,8 +198,8 @@ func dismissAgents(ctx context.Context, tx *txn.Tx, guest nostr.PubKey) error {
 
 // Remove removes a user from the community and its channels, and revokes the user's delegations, such
 // as API tokens and webhooks. Agents that depend on the user for access lose their channels and
-// delegations too. Remove revokes the agents' connections but not the user's, so a user who leaves
-// still receives the response.
+// delegations too. In a closed community, the others are locked out until the user returns. Remove
+// revokes the agents' connections but not the user's, so a user who leaves still receives the response.
 func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	agents, dependent, err := agentsOf(ctx, tx, pubkey)
 	if err != nil {

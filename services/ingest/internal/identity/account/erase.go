@@ -21,7 +21,7 @@ var sqlErase = stmt.Exec2[tenant.ID, nostr.PubKey](`
 WITH erased AS (
     UPDATE ingest.people SET name = '', verified_email = '', groups = '{}', escrowed_key = NULL, scim_id = NULL,
         user_name = NULL, scim_email = '', scim_attributes = '{}', signed_in_at = NULL, updated_at = now(),
-        `+endSession+`
+        shelved_from = NULL, `+endSession+`
     WHERE community_id = $1 AND pubkey = $2 RETURNING id)
 DELETE FROM ingest.scim_members WHERE person = (SELECT id FROM erased) AND community_id = $1`,
 	stmt.Uses("scim_members_person"))

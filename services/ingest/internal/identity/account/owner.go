@@ -54,7 +54,7 @@ func (p Provider) namesOwners() bool { return len(p.OwnerGroups)+len(p.OwnerEmai
 // DetachUnusableKey takes away a key with which p cannot sign in, and reports whether it did. That is a replaced
 // key, or a key that a moderator gave to the account and that has never signed in. Only the operator may ask for
 // this, because the account's next key has none of the old key's sanctions.
-func DetachUnusableKey(ctx context.Context, tx *txn.Tx, p Person) (bool, error) {
+func (s *Store) DetachUnusableKey(ctx context.Context, tx *txn.Tx, p Person) (bool, error) {
 	if p.PubKey.IsZero() {
 		return false, nil
 	}
@@ -65,7 +65,7 @@ func DetachUnusableKey(ctx context.Context, tx *txn.Tx, p Person) (bool, error) 
 	if isForeign := key.Unused && !p.Escrowed; !isForeign && !key.Retired {
 		return false, nil
 	}
-	return true, Detach(ctx, tx, p)
+	return true, s.Detach(ctx, tx, p)
 }
 
 // resign makes p a member if their claims have made them an owner. Later claims can appoint them again.

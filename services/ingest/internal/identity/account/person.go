@@ -148,6 +148,7 @@ type Store struct {
 	hooks   []func(context.Context, *txn.Tx, Person) error
 
 	onActivation func(context.Context, *txn.Tx, Person) error
+	onMerge      func(context.Context, *txn.Tx, Move) error
 }
 
 // New returns a Store that writes through db.
@@ -176,6 +177,10 @@ func (s *Store) OnClaims(fn func(ctx context.Context, tx *txn.Tx, p Person) erro
 func (s *Store) OnActivation(fn func(ctx context.Context, tx *txn.Tx, p Person) error) {
 	s.onActivation = fn
 }
+
+// OnMerge sets the function that replaces a key in escrow with the key that its account has moved to. fn runs under
+// the community lock. SignIn requires it for such a move.
+func (s *Store) OnMerge(fn func(ctx context.Context, tx *txn.Tx, m Move) error) { s.onMerge = fn }
 
 // SetActive allows or forbids a person to sign in. Deactivation also offboards the person's key.
 func (s *Store) SetActive(ctx context.Context, tx *txn.Tx, p Person, active bool) error {
@@ -208,7 +213,8 @@ func (p Person) object() audit.Object {
 }
 
 // Rebind gives a person a key that they hold themselves, or returns ErrKeyInUse. It ends the old key's
-// lease. The new key has no access until the person signs in with it. The caller moves memberships.
+// lease, and keeps its copy in escrow. The new key has no access until the person signs in with it. The caller
+// moves memberships.
 func (s *Store) Rebind(ctx context.Context, tx *txn.Tx, p Person, key nostr.PubKey) error {
 	provider, err := readProvider(ctx, tx.Reader)
 	if err != nil && !errors.Is(err, ErrNoProvider) {
@@ -220,7 +226,7 @@ func (s *Store) Rebind(ctx context.Context, tx *txn.Tx, p Person, key nostr.PubK
 	case !errors.Is(err, ErrNotFound):
 		return err
 	}
-	return rebind(ctx, tx, p, key, nil, provider.Issuer != "")
+	return s.rebind(ctx, tx, p, key, nil, provider.Issuer != "")
 }
 
 // RebindEscrowed is like Rebind with a new key in escrow, which the person receives at the next
@@ -237,22 +243,20 @@ func (s *Store) RebindEscrowed(ctx context.Context, tx *txn.Tx, p Person) (nostr
 	if err != nil {
 		return nostr.PubKey{}, err
 	}
-	return key.PubKey(), rebind(ctx, tx, p, key.PubKey(), sealed, true)
+	return key.PubKey(), s.rebind(ctx, tx, p, key.PubKey(), sealed, true)
 }
 
 // Detach ends a person's lease and takes their key away. The next sign-in starts with a new one.
-func Detach(ctx context.Context, tx *txn.Tx, p Person) error {
+func (s *Store) Detach(ctx context.Context, tx *txn.Tx, p Person) error {
 	if err := EndLease(ctx, tx, p, KeyReplaced); err != nil {
 		return err
 	}
-	return tx.Run(ctx, "detach key", sqlSetKey(setKeyArgs{
-		Community: tx.Community, ID: p.ID, PubKey: nil, SealedKey: nil,
-	}))
+	return s.releaseKey(ctx, tx, p, nil)
 }
 
 // rebind replaces p's key. leased is false in a community whose provider has been removed.
-func rebind(ctx context.Context, tx *txn.Tx, p Person, key nostr.PubKey, sealed []byte, leased bool) error {
-	if err := EndLease(ctx, tx, p, KeyReplaced); err != nil {
+func (s *Store) rebind(ctx context.Context, tx *txn.Tx, p Person, key nostr.PubKey, sealed []byte, leased bool) error {
+	if err := s.Detach(ctx, tx, p); err != nil {
 		return err
 	}
 	args := setKeyArgs{Community: tx.Community, ID: p.ID, PubKey: &key, SealedKey: sealed}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
@@ -12,7 +11,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/delegation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
@@ -20,8 +22,7 @@ var sqlSanctioned = stmt.Query3[tenant.ID, nostr.PubKey, nostr.PubKey, bool](`
 SELECT ` + access.Barred("$1", "$2") + ` OR ` + access.Barred("$1", "$3") + `
     OR ` + access.TimedOutUntil("$1", "$2") + ` IS NOT NULL`)
 
-var sqlShelveKey = stmt.Exec[setKeyArgs](`
-INSERT INTO ingest.people (community_id, id, pubkey, escrowed_key) VALUES (@community, @id, @pubkey, @sealed_key)`)
+var sqlIsAgent = stmt.Query2[tenant.ID, nostr.PubKey, bool](`SELECT ` + access.OwnerOf("$1", "$2") + ` IS NOT NULL`)
 
 // Errors of moving an account to another key. Their messages are meant for clients.
 var (
@@ -36,7 +37,10 @@ var (
 )
 
 // relink moves p from its key to l.OwnKey, which is a member's key without an account. That is the way back for a
-// member whose first company sign-in has given them a second key. Each key keeps its role, channels and messages.
+// member whose first company sign-in has given them a second key.
+//
+// If the second key is in escrow, the sign-in has proved both, and the first replaces it. Otherwise, the second keeps
+// its place, or the thief of an account would get that. Its holder can move the account back.
 func (s *Store) relink(ctx context.Context, tx *txn.Tx, p *Person, l Login) error {
 	if err := checkRelink(ctx, tx, *p, l); err != nil {
 		return err
@@ -52,21 +56,53 @@ func (s *Store) relink(ctx context.Context, tx *txn.Tx, p *Person, l Login) erro
 	if err := resign(ctx, tx, *p); err != nil {
 		return err
 	}
+	if p.Escrowed {
+		if err := handOver(ctx, tx, *p, l.OwnKey); err != nil {
+			return err
+		}
+	}
 	if err := EndLease(ctx, tx, *p, Relinked); err != nil {
 		return err
 	}
-	if err := s.shelveKey(ctx, tx, *p); err != nil {
+	if err := s.releaseKey(ctx, tx, *p, &l.OwnKey); err != nil {
 		return err
 	}
-	previous := p.PubKey
+	previous := *p
 	p.PubKey = l.OwnKey
 	p.sealedKey = nil
 	p.Escrowed = false
 	p.Appointed = false
 	p.Role = "" // the new key has not followed any claims yet
 	tx.Actor = p.PubKey
-	tx.Audit(audit.PersonRelinked, p.object().With("previous_key", previous.String()))
-	return detach(ctx, tx, p.PubKey, p.Issuer)
+	tx.Audit(audit.PersonRelinked, p.object().With("previous_key", previous.PubKey.String()))
+	if err := detach(ctx, tx, p.PubKey, p.Issuer); err != nil || !previous.Escrowed {
+		return err
+	}
+	return s.onMerge(ctx, tx, Move{From: previous.PubKey, To: p.PubKey})
+}
+
+// handOver gives key all that p's key has delegated, which would end with its lease. It also gives key the role that p
+// has beyond what the claims say, since those may have changed.
+func handOver(ctx context.Context, tx *txn.Tx, p Person, key nostr.PubKey) error {
+	if err := credential.SignOutEverywhere(ctx, tx, p.PubKey); err != nil {
+		return err
+	}
+	if err := delegation.Move(ctx, tx, p.PubKey, key); err != nil {
+		return err
+	}
+	role, err := tx.StoredRole(ctx, p.PubKey)
+	if err != nil {
+		return err
+	}
+	if role.Moderates() && rank(role) <= rank(p.Role) {
+		role = access.RoleMember
+	}
+	own, err := tx.StoredRole(ctx, key)
+	if err != nil || rank(role) <= rank(own) {
+		return err
+	}
+	tx.Audit(audit.MemberRoleChanged, audit.User(key).With("role", string(role)))
+	return membership.Put(ctx, tx, key, role)
 }
 
 func checkRelink(ctx context.Context, tx *txn.Tx, p Person, l Login) error {
@@ -74,11 +110,15 @@ func checkRelink(ctx context.Context, tx *txn.Tx, p Person, l Login) error {
 	if err != nil {
 		return err
 	}
+	isAgent, err := sqlIsAgent(tx.Community, l.OwnKey).One(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("read owner: %w", err)
+	}
 	holder, err := ByKey(ctx, tx.Reader, l.OwnKey)
 	switch {
 	case err != nil && !errors.Is(err, ErrNotFound):
 		return err
-	case role == "", holder.Issuer == p.Issuer:
+	case role == "", isAgent, holder.Issuer == p.Issuer:
 		return ErrOtherKey
 	}
 	switch sanctioned, err := sqlSanctioned(tx.Community, p.PubKey, l.OwnKey).One(ctx, tx.Conn); {
@@ -97,24 +137,4 @@ func checkRelink(ctx context.Context, tx *txn.Tx, p Person, l Login) error {
 		return errOldSignIn
 	}
 	return nil
-}
-
-// shelveKey moves p's key to a row of its own, without an issuer. The row keeps the copy in escrow, which may be the
-// only one. It also keeps the key's lease ended, or an exported copy would outlast the person's access.
-func (s *Store) shelveKey(ctx context.Context, tx *txn.Tx, p Person) error {
-	shelf := Person{ID: uuid.New().String(), communityUUID: p.communityUUID}
-	args := setKeyArgs{Community: tx.Community, ID: shelf.ID, PubKey: &p.PubKey}
-	if p.Escrowed {
-		key, err := s.openKey(p)
-		if err != nil {
-			return err
-		}
-		if args.SealedKey, err = s.keyring.Seal(key.Hex(), shelf.label(purposeKey)...); err != nil {
-			return err
-		}
-	}
-	if err := tx.Run(ctx, "detach key", sqlSetKey(setKeyArgs{Community: tx.Community, ID: p.ID})); err != nil {
-		return err
-	}
-	return tx.Run(ctx, "shelve key", sqlShelveKey(args))
 }

@@ -198,7 +198,9 @@ type Replacement struct {
 	Imported bool
 	// Takeover is true if New is another person, who gets only the channels. OnReplace hooks never see it.
 	Takeover bool
-	// Moderator requested the replacement. It is zero for a claim through a verified email address.
+	// Merge is true if the person has proved both keys. Nothing that Old has done is then suspected to be a thief's.
+	Merge bool
+	// Moderator requested the replacement. It is zero for a merge, and for a claim through a verified email address.
 	Moderator nostr.PubKey
 }
 

@@ -66,7 +66,7 @@ var kinds = []Kind{
 		},
 	},
 	{
-		Name: "webhooks", revoke: sqlSuspendWebhooks,
+		Name: "webhooks", revoke: SuspendWebhooks,
 		Columns: []string{"workflow.webhooks.creator", "workflow.webhooks.secret_hash"},
 	},
 	{Name: "push devices", revoke: sqlDeleteDevices, Columns: []string{"workflow.devices.pubkey"}},
@@ -118,7 +118,8 @@ WITH suspended AS (
 UPDATE workflow.secrets SET made_by = `+noSession+` WHERE definition = ANY (ARRAY(SELECT key FROM suspended))`,
 	stmt.ScansCommunity("definitions"), stmt.Uses("versions_pkey", "secrets_pkey"))
 
-var sqlSuspendWebhooks = stmt.Exec2[tenant.ID, [][]byte](`
+// SuspendWebhooks is the statement that suspends the webhooks that keys $2 have created in community $1.
+var SuspendWebhooks = stmt.Exec2[tenant.ID, [][]byte](`
 UPDATE workflow.webhooks SET made_by = `+noSession+`
 WHERE community_id = $1 AND public.whole_community(community_id) AND creator = ANY ($2::bytea[])`,
 	stmt.ScansCommunity("webhooks"))
@@ -181,4 +182,32 @@ func RevokeAgents(ctx context.Context, tx *txn.Tx, owner nostr.PubKey) error {
 		}
 	}
 	return nil
+}
+
+// sqlMove gives what key $2 has delegated to key $3. The rows of ended sessions move too, because the tokens, agents,
+// workflows and webhooks that those have made depend on them.
+var sqlMove = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`
+WITH credentials AS (
+    UPDATE ingest.credentials SET issuer = `+moved("issuer")+`, issued_by = `+moved("issued_by")+`
+    WHERE community_id = $1 AND public.whole_community(community_id)
+        AND array_position(ARRAY[issuer, issued_by], $2) > 0
+), webhooks AS (
+    UPDATE workflow.webhooks SET creator = `+moved("creator")+`, issued_by = `+moved("issued_by")+`
+    WHERE community_id = $1 AND public.whole_community(community_id)
+        AND array_position(ARRAY[creator, issued_by], $2) > 0
+)
+UPDATE workflow.definitions
+SET owner = `+moved("owner")+`, issued_by = `+moved("issued_by")+`, forwards_for = `+moved("forwards_for")+`
+WHERE community_id = $1 AND public.whole_community(community_id)
+    AND array_position(ARRAY[owner, issued_by, forwards_for], $2) > 0`,
+	stmt.ScansCommunity("credentials"), stmt.ScansCommunity("webhooks"), stmt.ScansCommunity("definitions"))
+
+func moved(column string) string {
+	return `CASE ` + column + ` WHEN $2::bytea THEN $3::bytea ELSE ` + column + ` END`
+}
+
+// Move gives a key's tokens, workflows and webhooks to another key of the same person, without stopping them. The
+// first key must have no session left. It requires the community lock.
+func Move(ctx context.Context, tx *txn.Tx, from, to nostr.PubKey) error {
+	return tx.Run(ctx, "move delegations", sqlMove(tx.Community, from, to))
 }

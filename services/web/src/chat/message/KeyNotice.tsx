@@ -31,11 +31,16 @@ export function KeyNotice({ event }: { event: Event }) {
       </span>
       <Text id={id} c="dimmed" style={{ alignSelf: "center" }}>
         {type === "key_replaced" &&
-          tRich("{moderator} replaced the key of {from}. {to} now has their place here.", {
-            moderator,
-            from,
-            to,
-          })}
+          (moderator
+            ? tRich("{moderator} replaced the key of {from}. {to} now has their place here.", {
+                moderator,
+                from,
+                to,
+              })
+            : tRich("{from} moved their company account to {to}, which now has their place here.", {
+                from,
+                to,
+              }))}
         {type === "taken_over" &&
           tRich("{to} took over the place of {from} here, with the approval of two moderators.", {
             from,
