@@ -136,7 +136,7 @@ const (
 	// WorkflowOwnerRequired means that only the workflow's owner may do this.
 	WorkflowOwnerRequired Code = "workflow_owner_required"
 	// SecretInvalid means that a secret's name or value is malformed.
-	SecretInvalid Code = "secret_invalid" //nolint:gosec // not a secret
+	SecretInvalid Code = "secret_invalid"
 	// OriginInvalid means that a secret's origin is not a scheme, a host and a port.
 	OriginInvalid Code = "origin_invalid"
 	// AlreadyDecided means that the request was already decided, or has ended.
