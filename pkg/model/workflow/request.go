@@ -139,10 +139,14 @@ func (t *requestTemplate) render(r *renderer) (*Request, error) {
 	if looksLikeJSON && req.Header.Get("Content-Type") == "" {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	contentType := strings.ToLower(req.Header.Get("Content-Type"))
+	contentType, _, _ := strings.Cut(strings.ToLower(req.Header.Get("Content-Type")), ";")
 	switch {
 	case t.body.isPlaceholder():
 		req.Body = r.text(t.body)
+	case strings.Contains(contentType, "xml"):
+		req.Body = r.render(t.body, newXMLEscaper())
+	case strings.Contains(contentType, "html"):
+		req.Body = r.render(t.body, escapeValues(escapeMarkup))
 	case looksLikeJSON || strings.Contains(contentType, "json"):
 		req.Body = r.render(t.body, newJSONEscaper())
 	case strings.Contains(contentType, "x-www-form-urlencoded"):
