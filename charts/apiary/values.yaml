@@ -96,7 +96,7 @@ auditKey:
   secretKey: audit-key
 
 escrowSecret:
-  # -- Secret with the key that encrypts people's keys and tokens. Defaults to the Secret of dataKeys, or of auth.
+  # -- Secret with the key that encrypts people's keys and workflows' secrets. Defaults to the Secret of dataKeys, or of auth.
   existingSecret: ""
   # -- Name of the Secret entry that contains at least 32 random characters, or "NEW,OLD" during a rotation.
   secretKey: escrow-secret

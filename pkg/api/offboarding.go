@@ -102,7 +102,8 @@ type Orphan struct {
 	// Type is agent, channel, repository, token, webhook or workflow.
 	Type string `json:"type"`
 	// ID is an agent's public key, a repository's name, or the ID of a channel, token, webhook or workflow.
-	ID   string `json:"id"`
+	ID string `json:"id"`
+	// Name and ChannelName are empty for a bot's webhook or workflow in a channel that the caller cannot read.
 	Name string `json:"name"`
 	// ChannelName is the name of the channel of a repository, webhook or workflow.
 	ChannelName string `json:"channel_name,omitempty"`

@@ -13,18 +13,20 @@ var (
 	CreateWebhook = define[WebhookRequest, Webhook](Route{
 		Pattern: "POST /api/webhooks", Service: Workflow, Caller: Member, MaxBody: 4 << 10,
 	})
-	// ListWebhooks lists a channel's webhooks. The caller must administer the channel or the community.
+	// ListWebhooks lists a channel's webhooks. The caller must administer the channel or the community. Without a
+	// channel, it lists all webhooks for an owner or admin of the community, 200 at a time.
 	ListWebhooks = define[WebhookQuery, WebhookList](Route{
 		Pattern: "GET /api/webhooks", Service: Workflow, Caller: Member,
 	})
-	// RevokeWebhook deletes a webhook immediately and keeps its messages. It requires the same role as
-	// ListWebhooks.
+	// RevokeWebhook deletes a webhook immediately and keeps its messages. The caller must administer its channel or
+	// the community, and need not be able to read the channel.
 	RevokeWebhook = define[WebhookRef, Empty](Route{
 		Pattern: "DELETE /api/webhooks/{id}", Service: Workflow, Caller: Member,
 	})
 
 	// RotateWebhook replaces a webhook's secret, and keeps its threads. The caller must administer the channel, and
-	// becomes the creator unless that is a bot. A session needs a recent sign-in.
+	// becomes the creator unless that is a bot. For a bot's webhook, an admin of the community who can read the channel
+	// will do. A session needs a recent sign-in.
 	RotateWebhook = define[WebhookRef, Webhook](Route{
 		Pattern: "POST /api/webhooks/{id}/secret", Service: Workflow, Caller: Member,
 	})
@@ -62,7 +64,11 @@ type WebhookRequest struct {
 type Webhook struct {
 	ID      uuid.UUID `json:"id"`
 	Channel string    `json:"channel"`
-	Name    string    `json:"name"`
+	// ChannelName is set only in lists.
+	ChannelName string `json:"channel_name,omitempty"`
+	// Hidden is set if the caller cannot read the channel. Then only ID, Creator and IssuedBy have values.
+	Hidden bool   `json:"hidden,omitempty"`
+	Name   string `json:"name"`
 	// Creator is the user or bot whose permissions apply to the webhook's messages.
 	Creator   nostr.PubKey `json:"creator"`
 	CreatedAt int64        `json:"created_at"`
@@ -83,9 +89,11 @@ type Webhook struct {
 	Secret string `json:"secret,omitempty"`
 }
 
-// WebhookQuery selects a channel's webhooks.
+// WebhookQuery selects a channel's webhooks, or a page of the community's.
 type WebhookQuery struct {
 	Channel string `json:"-" query:"channel"`
+	// After is Next of the previous page.
+	After uuid.UUID `json:"-" query:"after"`
 }
 
 // WebhookRef selects a webhook.
@@ -95,6 +103,8 @@ type WebhookRef struct {
 
 // WebhookList lists webhooks.
 type WebhookList struct {
-	// Webhooks is sorted oldest first.
+	// Webhooks is sorted oldest first for a channel, and by ID for the community.
 	Webhooks []Webhook `json:"webhooks"`
+	// Next is set if more webhooks may follow.
+	Next uuid.UUID `json:"next,omitzero"`
 }

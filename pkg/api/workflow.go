@@ -27,7 +27,8 @@ var (
 	})
 	// GetWorkflow returns a workflow's state.
 	GetWorkflow = ofWorkflow[WorkflowRef]("GET /workflows/{id}", 0)
-	// DisableWorkflow suspends a workflow regardless of its definition. It requires a channel admin.
+	// DisableWorkflow suspends a workflow regardless of its definition. It requires an admin of the channel or the
+	// community. The latter can disable a bot's workflow even in a channel that they cannot read.
 	DisableWorkflow = ofWorkflow[WorkflowRef]("POST /workflows/{id}/disable", 0)
 	// EnableWorkflow reverses DisableWorkflow.
 	EnableWorkflow = ofWorkflow[WorkflowRef]("POST /workflows/{id}/enable", 0)

@@ -21,7 +21,7 @@ type Config struct {
 
 	RelayKey            config.Secret `help:"Hex secret key for relay-signed events. Features that need them are disabled without it. The all-in-one generates one by default." placeholder:"HEX"`
 	PreviousRelayPubkey string        `help:"Hex public key of the relay key that --ingest.relay-key replaces. Setting it starts a rotation, which re-signs the relay's state events." placeholder:"PUBKEY" advanced:""`
-	EscrowSecret        config.Secret `help:"Random secret of at least 32 characters that encrypts people's keys and tokens. Company sign-in and hosted agents are disabled without it. To rotate it, list the new secret and then the old one, separated by a comma. The all-in-one generates one by default." placeholder:"SECRET"`
+	EscrowSecret        config.Secret `help:"Random secret of at least 32 characters that encrypts people's keys and tokens, and workflows' secrets. Company sign-in and hosted agents are disabled without it. To rotate it, list the new secret and then the old one, separated by a comma. The all-in-one generates one by default." placeholder:"SECRET"`
 	PreviousEscrowID    string        `help:"ID of a lost escrow secret that --ingest.escrow-secret replaces. What the lost secret has encrypted stays unreadable." placeholder:"ID" advanced:""`
 	SignInAllow         []string      `help:"Internal host names, IP addresses and CIDR prefixes at which any community's sign-in provider may be. Public addresses are always allowed." placeholder:"HOST"`
 	// CommitTimeout is a flag only so that the failover tests can shorten it in a separate process.

@@ -45,6 +45,8 @@ func Describe(cfg *Config) boot.Descriptor {
 				ingestv1.RelayService_PublishAsRelay_FullMethodName,
 				ingestv1.RelayService_ResolveMentions_FullMethodName,
 				ingestv1.RelayService_TranslateSlackIDs_FullMethodName,
+				ingestv1.RelayService_SealWorkflowSecret_FullMethodName,
+				ingestv1.RelayService_OpenWorkflowSecrets_FullMethodName,
 			},
 			"media": {
 				ingestv1.AgentService_Attest_FullMethodName,
@@ -90,6 +92,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			key, _ := cfg.relayKey() // New has validated it
 			diagnose.AddChecklist(env.Status, database.Pool(env), env.Bus, key)
 			env.Status.Probes["sign-in"] = s.oidc.Probe
+			env.Status.Probes["workflow-secrets"] = s.vault().Probe
 			env.Status.Probes["declaration"] = declaration.Probe(database.Pool(env))
 			env.Status.Probes["quota-usage"] = s.headroom.Probe
 			env.Status.Probes["outgoing"] = clusterstatus.ProbeProxies

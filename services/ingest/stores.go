@@ -126,7 +126,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	reads.Register(commands)
 	names.Register(commands)
 	s.repos.Register(commands)
-	workflows.Register(commands)
+	workflows.Register(commands, s.keyring)
 	huddle.Register(commands)
 	s.agents.Register(commands)
 	bots.Register(commands)

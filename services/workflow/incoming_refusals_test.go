@@ -76,7 +76,7 @@ func TestWebhooks_RefuseMalformedInput(t *testing.T) {
 	f := newWebhookFixture(t)
 	_, err := f.Create(t.Context(), f.owner, api.WebhookRequest{Channel: "\x00", Name: "More"})
 	require.ErrorContains(t, err, "channel not found")
-	_, err = f.List(t.Context(), f.owner, "\x00")
+	_, err = f.List(t.Context(), f.owner, api.WebhookQuery{Channel: "\x00"})
 	require.ErrorContains(t, err, "must be a channel ID")
 	header := http.Header{}
 	header.Set(workflow.ChainHeader, "?")

@@ -135,8 +135,8 @@ func testBotForwarding(f *botFixture) {
 	}
 	f.publish(bob, sdk.RemoveMember("board", lea))
 	f.NotContains(received("persimmon"), "persimmon")
-	f.Regexp("(?s)can no longer read.*`called`.*`direct`.*`stored`", f.readBy(bob.api))
-	f.Contains(received("/ship"), "command /ship", "a command is addressed to its workflow")
+	f.Regexp("(?s)can no longer read.*`called`.*`command`.*`stored`", f.readBy(bob.api))
+	f.NotContains(received("/ship"), "command /ship")
 
 	f.NoError(f.move(bob.api, called.ID))
 	after := received("medlar")

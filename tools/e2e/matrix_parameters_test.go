@@ -123,6 +123,7 @@ var parameterExemptions = map[string]map[string]string{
 		"GET /api/channels/{channel}/turns":   "thread",
 		"GET /api/members":                    "q cursor limit",
 		"GET /api/users":                      "q cursor limit",
+		"GET /api/webhooks":                   "after",
 		"GET /api/sign-in/people":             "after",
 		"GET /audit/entries":                  "from to cursor limit order action exclude actor object channel since until",
 		"GET /audit/proof":                    "size seq old_size",

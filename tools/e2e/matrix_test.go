@@ -78,6 +78,8 @@ type row struct {
 	// widens lists the parameters of covers[0] that the row uses to reach further, separated by spaces.
 	widens string
 	needs  rights
+	// orNeeds, if set, is a second set of rights that suffices.
+	orNeeds rights
 	// scope is the scope that lets an API token use the row. Without one, tokens must be refused.
 	scope string
 	// limitable is set if a token that is limited to the scene's channel can use the row.
@@ -221,7 +223,7 @@ func (col *column) allows(kind holderKind, r *row) bool {
 	if kind.isToken() && r.scope == "" || kind == limitedToken && !r.limitable {
 		return false
 	}
-	return (r.needs|enter)&lacks == 0
+	return (r.needs|enter)&lacks == 0 || r.orNeeds != 0 && (r.orNeeds|enter)&lacks == 0
 }
 
 func isRoute(entryPoint string) bool { return strings.Contains(entryPoint, "/") }

@@ -24,9 +24,10 @@ func (h *holder) createWebhook() (created api.Webhook) {
 var webhookRows = []row{
 	routeRow("POST /api/webhooks", "", webhookRequest, post|manageChannel, "").with("channel"),
 	routeRow("GET /api/webhooks", "?channel="+sceneChannel, "", manageChannel, "").with("channel"),
+	routeRow("GET /api/webhooks", "", "", moderate, ""),
 	{
 		name: "revoke another admin's webhook", covers: []string{"DELETE /api/webhooks/{id}"},
-		needs: writeData | manageChannel,
+		needs: writeData | manageChannel, orNeeds: post | moderate | sameChannel | ownWorkflows,
 		prepare: func(h *holder) func() bool {
 			created := h.newHolder(person, h.host, client.Config{Key: nostrtest.Key(h.key("owner"))}).createWebhook()
 			require.NotEmpty(h, created.Secret, h.lastResponse)

@@ -33,6 +33,8 @@ func wantCallers(method string) []string {
 		{"ingest.v1.RelayService/PublishAsRelay", "workflow"},
 		{"ingest.v1.RelayService/ResolveMentions", "workflow"},
 		{"ingest.v1.RelayService/TranslateSlackIDs", "workflow"},
+		{"ingest.v1.RelayService/SealWorkflowSecret", "workflow"},
+		{"ingest.v1.RelayService/OpenWorkflowSecrets", "workflow"},
 		{"ingest.v1.RelayService/PublishRepositoryState", "media"},
 		{"search.v1.LogService/", "fanout"},
 		{"search.v1.SearchService/CheckAccess", "gateway fanout audit"},

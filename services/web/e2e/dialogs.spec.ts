@@ -130,6 +130,9 @@ test("the dialogs of the administration @tour", async ({ operator, owner, newPag
   await submitDialog(page, "Create group", { Handle: "design", Name: "Product design" });
   await inspect(page, "groups");
   await choose(button(page, "Manage @design"), "Members", "Rename", "Delete");
+  await owner.post("/api/webhooks", { channel: "general", name: "Alerts" });
+  await visit(page, "/admin/webhooks");
+  await press(page, "Revoke");
   await visit(page, "/admin/moderation");
   await press(page, "Delete content");
   await view("Timeouts");

@@ -60,6 +60,32 @@ $$;
 REVOKE ALL ON FUNCTION workflow.community_role FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION workflow.community_role TO apiary_workflow;
 
+-- Reports whether a user is an owner or admin of the community who is not timed out.
+CREATE OR REPLACE FUNCTION workflow.moderates(community bigint, user_key bytea) RETURNS boolean
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN (workflow.community_role(community, user_key) IN ('owner', 'admin')) IS TRUE
+        AND NOT EXISTS (SELECT FROM ingest.effective_timeouts WHERE community_id = community AND pubkey = user_key);
+END
+$$;
+REVOKE ALL ON FUNCTION workflow.moderates FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION workflow.moderates TO apiary_workflow;
+
+-- Reports whether a user may replace the secrets of a channel's webhook or workflow, or move it. That takes an admin of
+-- the channel who can write there. If a bot owns it, an admin of the community will do, because offboarding asks them
+-- to. They could make themselves an admin of any channel that they can read.
+CREATE OR REPLACE FUNCTION workflow.manages(community bigint, channel bigint, owner bytea, user_key bytea)
+RETURNS boolean LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    role CONSTANT text := workflow.channel_role(community, channel, user_key, true);
+BEGIN
+    RETURN role IS NOT NULL AND (role IN ('owner', 'admin')
+        OR workflow.is_bot(community, owner) AND workflow.moderates(community, user_key));
+END
+$$;
+REVOKE ALL ON FUNCTION workflow.manages FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION workflow.manages TO apiary_workflow, apiary_ingest;
+
 -- Returns the key that a user's work is charged to: an agent's owner, or else the key itself.
 CREATE OR REPLACE FUNCTION workflow.person(community bigint, user_key bytea) RETURNS bytea
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
@@ -185,12 +211,31 @@ GRANT SELECT ON workflow.writable_channels TO apiary_workflow;
 CREATE OR REPLACE FUNCTION workflow.backlog_full(definition_key uuid) RETURNS boolean LANGUAGE sql STABLE
 RETURN EXISTS (SELECT FROM workflow.runs WHERE definition = definition_key AND completed_at IS NULL OFFSET 9999);
 
+-- Returns the weight of a person's unfinished runs.
+CREATE OR REPLACE FUNCTION workflow.stored_weight(community bigint, person_key bytea) RETURNS bigint
+LANGUAGE sql STABLE
+RETURN (SELECT coalesce(sum(weight), 0) FROM workflow.runs
+    WHERE person = person_key AND community_id = community AND num_nulls(completed_at) = 1);
+
+-- Every secret, and every signing key with an empty name and origin. escrow_id is the ID of the escrow secret that has
+-- encrypted the value, or NULL if the value is in clear text.
+CREATE OR REPLACE VIEW workflow.stored_secrets AS
+SELECT q.*, CASE WHEN substr(q.value, 1, 8) = '\xff'::bytea || 'sealed:'::bytea THEN substr(q.value, 9, 4) END AS escrow_id
+FROM (
+    SELECT d.community_id, d.key AS workflow, s.name, s.origin, s.value FROM workflow.secrets s
+    CROSS JOIN LATERAL (SELECT community_id, key FROM workflow.definitions WHERE key = s.definition OFFSET 0) AS d
+    UNION ALL
+    SELECT community_id, key, '', '', signing_key FROM workflow.definitions WHERE signing_key IS NOT NULL
+) AS q;
+GRANT SELECT ON workflow.stored_secrets TO apiary_ingest;
+
 -- Incoming webhooks
 -- =================
 
 -- The channels that can have webhooks.
 CREATE OR REPLACE VIEW workflow.webhook_channels AS
-SELECT community_id, id, h, archived_at IS NOT NULL AS archived FROM ingest.channels WHERE type <> 'dm';
+SELECT community_id, id, h, archived_at IS NOT NULL AS archived, name, deleted_at IS NOT NULL AS deleted
+FROM ingest.channels WHERE type <> 'dm';
 GRANT SELECT ON workflow.webhook_channels TO apiary_workflow;
 
 -- A thread ends with its first message, because the channel would not show later replies.

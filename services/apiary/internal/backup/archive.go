@@ -207,6 +207,8 @@ type Archive struct {
 	// SaveKeys, if set, is the last step before a restore commits. The database then never depends on a
 	// key that is not on disk, and an archive that cannot be restored leaves no keys behind.
 	SaveKeys func() error
+	// OwnEscrowSecret is the --ingest.escrow-secret of the relay that the archive is restored into, if it is known.
+	OwnEscrowSecret string
 	// Replay, if set, makes Restore compare the archive with the journal.
 	Replay *Replay
 

@@ -37,6 +37,7 @@ SELECT ARRAY(SELECT DISTINCT encode(substr(sealed, 1, 4), 'hex') FROM (
     UNION ALL SELECT community_id, unnest(ARRAY[escrowed_key, refresh_token]) FROM ingest.people
     UNION ALL SELECT community_id, sealed_key FROM ingest.hosted_agents
     UNION ALL SELECT community_id, sealed_key FROM ingest.bots
+    UNION ALL SELECT community_id, escrow_id FROM workflow.stored_secrets
 ) AS q (community_id, sealed) WHERE sealed IS NOT NULL AND $1::bigint IN (0, community_id))`
 
 // recordedKey is a key whose state the database records.
@@ -222,8 +223,9 @@ func (s *restore) warnOfOtherEscrowSecrets(ctx context.Context, c Community) err
 		if inArchive {
 			source = "extract escrow.key with --check --keys-dir"
 		}
-		s.Warnf("sign-in, bots and hosted agents in %s need the escrow secrets with the IDs %s; %s, add them to "+
-			"--ingest.escrow-secret, after any current one, and restart ingest", c.Hosts[0], strings.Join(others, ", "), source)
+		s.Warnf("sign-in, bots, hosted agents or workflows' secrets in %s need the escrow secrets with the IDs %s; %s, "+
+			"add them to --ingest.escrow-secret, after any current one, and restart ingest",
+			c.Hosts[0], strings.Join(others, ", "), source)
 	}
 	return nil
 }

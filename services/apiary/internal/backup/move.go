@@ -270,7 +270,7 @@ func (m *Move) compareEscrowSecrets(ctx context.Context) error {
 		return fmt.Errorf("compare escrow secrets: %w", err)
 	}
 	if slices.ContainsFunc(needed, func(id string) bool { return !slices.Contains(known, id) }) {
-		m.Target.Warnf("company sign-in and people's keys depend on the source's escrow secret; make sure that the " +
+		m.Target.Warnf("people's keys or workflows' secrets depend on the source's escrow secret; make sure that the " +
 			`target's --ingest.escrow-secret includes it, and run "apiary doctor" there before you discard it`)
 	}
 	return nil

@@ -271,6 +271,9 @@ func (s *restore) run(ctx context.Context) error {
 		if err := s.warnOfEscrowSecrets(ctx, s.tx, &s.archive.Manifest, c.ID); err != nil {
 			return err
 		}
+		if err := s.adoptWorkflowSecrets(ctx, c); err != nil {
+			return err
+		}
 		if err := s.warnOfOtherEscrowSecrets(ctx, c); err != nil {
 			return err
 		}

@@ -61,7 +61,7 @@ func (f *OffboardFlags) Report(env Env, out api.Offboarding) error {
 	if out.Truncated {
 		env.Notef("a list stopped at %d entries", api.MaxConsequences)
 	}
-	fmt.Fprintln(env.Out, "Private channels that you are not in are not shown. No channel is deleted.")
+	fmt.Fprintln(env.Out, "Private channels that you are not in are not named. No channel is deleted.")
 	if !f.Yes && !f.DryRun {
 		return Usagef("nothing has changed; to offboard, run the command again with --yes")
 	}
@@ -95,6 +95,9 @@ func orphanRows(orphans []api.Orphan) (rows [][]any) {
 		fate := orphanFates[o.Type]
 		if o.BotName != "" {
 			fate = "of the bot " + o.BotName
+		}
+		if o.BotName != "" && o.Type != "token" && o.ChannelName == "" {
+			fate += ", in a private channel whose admins are told; you can only stop it"
 		}
 		rows = append(rows, []any{"", o.Type, name, fate})
 	}

@@ -145,7 +145,7 @@ func register(r *command.Registry, channels *channel.Store, members *membership.
 	settings.Register(r)
 	moderation.Register(r)
 	repositories.Register(r)
-	workflows.Register(r)
+	workflows.Register(r, &escrow.Keyring{})
 	huddle.Register(r)
 }
 

@@ -57,6 +57,8 @@ var unaudited = map[string]string{
 	"PublishRepositoryState": "media audits the push",
 	"TranslateSlackIDs":      "read-only",
 	"ImportSlackIDs":         "grants nothing, and follows ImportAuthors or ExportEvents",
+	"SealWorkflowSecret":     "stateless",
+	"OpenWorkflowSecrets":    "stateless",
 
 	"JoinHuddle":  "kind 48101 records it; only a new channel membership is audited",
 	"LeaveHuddle": "kind 48102 records it",

@@ -12,11 +12,13 @@ import { Moderation } from "./Moderation";
 import { Settings } from "./Settings";
 import { SignInSettings } from "./SignInSettings";
 import { Storage } from "./Storage";
+import { Webhooks } from "./Webhooks";
 
 const screens = () => [
   { path: "/admin/members", label: t("Members"), component: Members },
   { path: "/admin/groups", label: t("Groups"), component: Groups },
   { path: "/admin/bots", label: t("Bots"), component: Bots },
+  { path: "/admin/webhooks", label: t("Webhooks"), component: Webhooks },
   { path: "/admin/moderation", label: t("Moderation"), component: Moderation },
   { path: "/admin/audit", label: t("Audit log"), component: AuditLog },
   { path: "/admin/storage", label: t("Storage"), component: Storage },

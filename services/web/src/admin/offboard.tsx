@@ -159,17 +159,21 @@ function fate(orphan: Orphan) {
   return tRich("{type} {name} stops.", { type: humanize(type), name });
 }
 
+function describeSecret({ type, id, name, bot_name: bot = "", channel_name: channel }: Orphan) {
+  if (type === "token") return t("Token {name} of the bot {bot}", { name, bot });
+  if (channel) return t("{name} in #{channel}", { name, channel });
+  return type === "webhook"
+    ? t("Webhook {id} of the bot {bot}, in a private channel. You can only revoke it.", { id, bot })
+    : t("Workflow {id} of the bot {bot}, in a private channel. You can only disable it.", { id, bot });
+}
+
 function BotSecrets({ secrets }: { secrets: Orphan[] }) {
   return (
     <div>
       <Text fw={500}>{t("They know the secrets of these, which keep working. Replace those secrets.")}</Text>
       <ul>
-        {secrets.map(({ id, name, bot_name = "", channel_name }) => (
-          <li key={id}>
-            {channel_name
-              ? t("{name} in #{channel}", { name, channel: channel_name })
-              : t("Token {name} of the bot {bot}", { name, bot: bot_name })}
-          </li>
+        {secrets.map((secret) => (
+          <li key={secret.id}>{describeSecret(secret)}</li>
         ))}
       </ul>
     </div>

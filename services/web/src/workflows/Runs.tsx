@@ -10,6 +10,8 @@ import { api, nonceTag } from "../relay/http";
 import type { RunList } from "../relay/schema";
 import { me, sign } from "../relay/session";
 import { submit } from "../relay/socket";
+import { useChannel } from "../state/channels";
+import { isManager } from "../state/people";
 import { openForm } from "../ui/actions";
 import { describeError, formatDateTime } from "../ui/format";
 import { Heading, Page } from "../ui/layout";
@@ -66,7 +68,8 @@ export function Runs({ workflow, selected }: { workflow: Workflow; selected?: st
   );
   const runs = result.data?.flatMap((page) => page.runs) ?? [];
   const current = selected ?? runs[0]?.id;
-  const mine = useManagesForBot(workflow) || workflow.event.pubkey === me();
+  const isChannelAdmin = isManager(useChannel(workflow.channel)?.role);
+  const mine = (useManagesForBot(workflow) && isChannelAdmin) || workflow.event.pubkey === me();
   const { statusOf, error } = useStatuses([workflow]);
   const status = statusOf(workflow);
   const stop = useStop(workflow, status);

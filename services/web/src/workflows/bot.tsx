@@ -1,17 +1,17 @@
 import { Button, Text } from "@mantine/core";
 import { t } from "../i18n";
 import { api, reload } from "../relay/http";
-import { useChannel } from "../state/channels";
+import { useChannel, useManages } from "../state/channels";
 import { isManager, useProfile } from "../state/people";
 import { openForm } from "../ui/actions";
 import { BotSelect } from "../ui/BotSelect";
 import { reloadWorkflows, type Workflow } from "./model";
 import { showSaved } from "./save";
 
-/** Reports whether the workflow is a bot's, and the user manages it as an admin of its channel. */
+/** Reports whether the workflow is a bot's, and the user manages it as an admin of its channel or the community. */
 export function useManagesForBot(workflow?: Workflow) {
   const isBots = useProfile(workflow?.event.pubkey ?? "").shown?.bot;
-  const isAdmin = isManager(useChannel(workflow?.channel ?? "")?.role);
+  const isAdmin = useManages(useChannel(workflow?.channel ?? ""));
   return Boolean(isBots) && isAdmin;
 }
 

@@ -43,17 +43,22 @@ func (e *Engine) ListCommands(ctx context.Context, c httpapi.Caller, in api.Comm
 	return list, nil
 }
 
+var sqlIsBot = stmt.Query2[tenant.ID, nostr.PubKey, bool](`SELECT workflow.is_bot($1, $2)`)
+
 // triggerFor returns the trigger that ev, which t describes, is for w. It returns nil if w is a command that ev does
-// not call. A webhook's or a workflow's message calls none, because its text can come from anyone.
-func (e *Engine) triggerFor(
+// not call. A bot's, a webhook's or a workflow's message calls none, because its text can come from anyone.
+func (s *starter) triggerFor(
 	ctx context.Context, w *liveWorkflow, ev *nostr.Event, t *workflow.Trigger,
 ) (trigger *workflow.Trigger, err error) {
 	if w.On != workflow.OnCommand {
 		return t, nil
 	}
-	d, err := e.definition(ctx, w.Key, w.Version)
+	d, err := s.definition(ctx, w.Key, w.Version)
 	mark := kind.BylineOf(ev).Mark
 	if err != nil || mark == kind.WebhookTag || mark == kind.WorkflowTag || !d.IsCalledBy(t.Text) {
+		return trigger, err
+	}
+	if byBot, err := sqlIsBot(w.Community, ev.PubKey).One(ctx, s.conn()); err != nil || byBot {
 		return trigger, err
 	}
 	trigger = new(*t)

@@ -34,7 +34,7 @@ var owner = nostrtest.PubKey("owner")
 // fixture drives an engine one transition at a time, without starting River. It also acts as
 // ingest.
 type fixture struct {
-	ingestv1.RelayServiceClient // only PublishAsRelay is implemented
+	ingestv1.RelayServiceClient // only the methods below are implemented
 	*testing.T
 	*Engine
 	admin *pgxpool.Pool
@@ -80,6 +80,19 @@ func (f *fixture) PublishAsRelay(
 		resp.Results = append(resp.Results, result)
 	}
 	return resp, nil
+}
+
+// SealWorkflowSecret and OpenWorkflowSecrets act like an ingest without an escrow secret.
+func (f *fixture) SealWorkflowSecret(
+	_ context.Context, req *ingestv1.SealWorkflowSecretRequest, _ ...grpc.CallOption,
+) (*ingestv1.SealWorkflowSecretResponse, error) {
+	return &ingestv1.SealWorkflowSecretResponse{Value: req.GetSecret().GetValue()}, nil
+}
+
+func (f *fixture) OpenWorkflowSecrets(
+	_ context.Context, req *ingestv1.OpenWorkflowSecretsRequest, _ ...grpc.CallOption,
+) (*ingestv1.OpenWorkflowSecretsResponse, error) {
+	return &ingestv1.OpenWorkflowSecretsResponse{Secrets: req.GetSecrets()}, nil
 }
 
 func (f *fixture) pruneAt(now time.Time) {

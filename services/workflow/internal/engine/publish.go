@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
@@ -164,8 +165,31 @@ func (r *run) promptTags(keys ...string) (tags nostr.Tags) {
 	return tags
 }
 
+type mayTellArgs struct {
+	Community tenant.ID
+	ChannelID int64
+	Owner     []byte
+	Recipient nostr.PubKey
+}
+
+// A person answers for what their own workflow passes on, and it stops when they leave. Nobody does for a bot's.
+var sqlMayTell = stmt.Query[mayTellArgs, bool](`
+SELECT NOT workflow.is_bot(@community, @owner)
+    OR workflow.channel_role(@community, @channel_id, @recipient, false) IS NOT NULL`)
+
+var errNotReader = &failure{
+	Code: "recipient_not_reader", Message: "a bot's workflow can send a direct message only to a reader of its channel",
+}
+
 // sendDM posts to the conversation between the workflow's owner and the recipient.
 func (e *Engine) sendDM(ctx context.Context, r *run, args workflow.Args) (fields, error) {
+	check := mayTellArgs{Community: r.community, ChannelID: r.channelID, Owner: r.owner, Recipient: args.To}
+	switch allowed, err := sqlMayTell(check).One(ctx, e.db); {
+	case err != nil:
+		return nil, fmt.Errorf("check recipient: %w", err)
+	case !allowed:
+		return nil, errNotReader
+	}
 	recipient := nostr.Tags{{"p", args.To.String()}}
 	result, err := e.publishAsOwner(ctx, r, draft{Kind: nostr.KindOpenConversation, Tags: recipient})
 	if err != nil {

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -17,21 +18,23 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
-var sqlListSecrets = stmt.Query1[uuid.UUID, api.WorkflowSecret](`
-SELECT name, origin, floor(extract(epoch FROM updated_at))::bigint AS updated_at
-FROM workflow.secrets WHERE definition = $1 AND`+isTrusted+`
-ORDER BY name`, stmt.Uses("secrets_pkey"), stmt.CrossesCommunities("definitions"))
-
-type readSecretsRow struct {
-	Name   string
-	Origin string
-	Value  []byte
+// storedSecret is a row of workflow.secrets. Only ingest can decrypt its value (ADR 330).
+type storedSecret struct {
+	api.WorkflowSecret
+	Value []byte
 }
 
-var sqlReadSecrets = stmt.Query2[uuid.UUID, []string, readSecretsRow](`
-SELECT name, origin, value FROM workflow.secrets WHERE definition = $1 AND name = ANY ($2) AND`+isTrusted,
+const selectSecrets = `
+SELECT name, origin, floor(extract(epoch FROM updated_at))::bigint AS updated_at, value
+FROM workflow.secrets WHERE definition = $1 AND` + isTrusted
+
+var sqlListSecrets = stmt.Query1[uuid.UUID, storedSecret](selectSecrets+` ORDER BY name`,
+	stmt.Uses("secrets_pkey"), stmt.CrossesCommunities("definitions"))
+
+var sqlReadSecrets = stmt.Query2[uuid.UUID, []string, storedSecret](selectSecrets+` AND name = ANY ($2)`,
 	stmt.Uses("secrets_pkey"), stmt.CrossesCommunities("definitions"))
 
 // isTrusted is false for a secret that a revoked session has set. A secret can decide who receives a request, and
@@ -93,12 +96,18 @@ func (h *History) SetSecret(ctx context.Context, name string, secret api.SecretV
 		return fault.New(fault.Invalid, "the origin must have only a scheme, a host and a port").
 			WithCode(errcode.OriginInvalid)
 	}
+	sealed, err := h.engine.relay.SealWorkflowSecret(ctx, &ingestv1.SealWorkflowSecretRequest{
+		Workflow: h.key.String(), Secret: &ingestv1.WorkflowSecret{Name: name, Origin: site, Value: []byte(secret.Value)},
+	})
+	if err != nil {
+		return fmt.Errorf("encrypt secret: %w", err)
+	}
 	return h.change(ctx, "workflow.secret_set", func(tx pgx.Tx) error {
 		if _, err := sqlLockDefinition(h.key, h.user).Exec(ctx, tx); err != nil {
 			return err
 		}
 		args := putSecretArgs{
-			Key: h.key, Name: name, Origin: site, Value: []byte(secret.Value), MaxSecrets: workflow.MaxSecrets,
+			Key: h.key, Name: name, Origin: site, Value: sealed.GetValue(), MaxSecrets: workflow.MaxSecrets,
 			MadeBy: origin.From(ctx).Session(),
 		}
 		tag, err := sqlPutSecret(args).Exec(ctx, tx)
@@ -137,6 +146,58 @@ func (h *History) change(ctx context.Context, action string, fn func(pgx.Tx) err
 	})
 }
 
+// openSecrets decrypts secrets of the workflow with the given key. It omits those that cannot be decrypted, so that
+// they count as missing. The signing key has the empty name.
+func (e *Engine) openSecrets(
+	ctx context.Context, key uuid.UUID, stored []storedSecret,
+) (map[string]*ingestv1.WorkflowSecret, error) {
+	byName := map[string]*ingestv1.WorkflowSecret{}
+	if len(stored) == 0 {
+		return byName, nil
+	}
+	req := &ingestv1.OpenWorkflowSecretsRequest{Workflow: key.String()}
+	for _, s := range stored {
+		req.Secrets = append(req.Secrets, &ingestv1.WorkflowSecret{Name: s.Name, Origin: s.Origin, Value: s.Value})
+	}
+	resp, err := e.relay.OpenWorkflowSecrets(ctx, req)
+	if err != nil {
+		return nil, fmt.Errorf("decrypt secrets: %w", cmp.Or(ctx.Err(), err))
+	}
+	for _, s := range resp.GetSecrets() {
+		byName[s.GetName()] = s
+	}
+	return byName, nil
+}
+
+// loadSecrets returns the secrets of a call_webhook step, and decrypts r.signingKey. It returns a *failure if one of
+// them is missing.
+func (e *Engine) loadSecrets(ctx context.Context, r *run) (map[string]*ingestv1.WorkflowSecret, error) {
+	if r.step().Action != workflow.CallWebhook {
+		return map[string]*ingestv1.WorkflowSecret{}, nil
+	}
+	names := r.step().Secrets()
+	stored, err := sqlReadSecrets(r.key, names).All(ctx, e.db)
+	if err != nil {
+		return nil, fmt.Errorf("read secrets: %w", err)
+	}
+	secrets, err := e.openSecrets(ctx, r.key, append(stored, storedSecret{Value: r.signingKey}))
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if secrets[name] == nil {
+			return nil, &failure{Code: "secret_missing", Message: "the secret " + name + " is not set"}
+		}
+	}
+	if secrets[""] == nil {
+		return nil, &failure{
+			Code: "secret_missing", Message: "the signing secret is lost; apply the workflow again with --rotate-secrets",
+		}
+	}
+	r.signingKey = secrets[""].GetValue()
+	return secrets, nil
+}
+
 // render returns the arguments of the current step, or a *failure. Secrets exist only in the result,
 // and only if the request goes to their origin. Whoever can edit the definition therefore cannot
 // send them to another server.
@@ -144,28 +205,19 @@ func (e *Engine) render(ctx context.Context, r *run) (workflow.Args, error) {
 	scope := workflow.NewScope(&r.trigger, r.Trace[:r.Step])
 	scope.SetNames(r.Names)
 	names := r.step().Secrets()
-	origins := map[string]string{}
-	if len(names) > 0 {
-		err := sqlReadSecrets(r.key, names).Each(ctx, e.db, func(row readSecretsRow) error {
-			scope.SetSecret(row.Name, string(row.Value))
-			origins[row.Name] = row.Origin
-			return nil
-		})
-		if err != nil {
-			return workflow.Args{}, fmt.Errorf("read secrets: %w", err)
-		}
+	secrets, err := e.loadSecrets(ctx, r)
+	if err != nil {
+		return workflow.Args{}, err
 	}
 	for _, name := range names {
-		if origins[name] == "" {
-			return workflow.Args{}, &failure{Code: "secret_missing", Message: "the secret " + name + " is not set"}
-		}
+		scope.SetSecret(name, string(secrets[name].GetValue()))
 	}
 	args, err := r.step().Render(scope)
 	if err != nil {
 		return workflow.Args{}, &failure{Code: "invalid_argument", Message: err.Error()}
 	}
 	for _, name := range names {
-		if target, _ := workflow.Origin(args.Request.URL); target != origins[name] {
+		if target, _ := workflow.Origin(args.Request.URL); target != secrets[name].GetOrigin() {
 			return workflow.Args{}, &failure{Code: "secret_origin", Message: "the secret " + name + " is for another origin"}
 		}
 	}

@@ -66,9 +66,23 @@ SELECT @run, @community, @key, @version, @trigger, decode(nullif(@author, ''), '
 WHERE NOT workflow.backlog_full(@key)
 ON CONFLICT DO NOTHING`)
 
-var sqlBacklog = stmt.Query2[tenant.ID, []byte, int](`
-SELECT coalesce(sum(weight), 0) FROM workflow.runs WHERE community_id = $1 AND person = $2 AND status = 'pending'`,
-	stmt.Uses("runs_pending"))
+// backlog is the weight of a person's runs that wait for a slot, and of all their unfinished runs.
+type backlog struct{ Pending, Stored int }
+
+var sqlBacklog = stmt.Query2[tenant.ID, []byte, *backlog](`
+SELECT coalesce(sum(weight), 0) AS pending, workflow.stored_weight($1, $2) AS stored
+FROM workflow.runs WHERE community_id = $1 AND person = $2 AND status = 'pending'`, stmt.Uses("runs_pending"))
+
+// refusal returns the limit that b has reached, or nil.
+func (b *backlog) refusal() *failure {
+	switch {
+	case b.Pending >= maxPendingPerPerson:
+		return errBacklogFull
+	case b.Stored >= workflow.MaxStoredWeight:
+		return errStorageFull
+	}
+	return nil
+}
 
 // sqlDue returns up to $2 workflows that are due at $1, and up to $3 of each person. The order is
 // round-robin by community, and then by person.
@@ -97,10 +111,8 @@ ON CONFLICT (definition, reason) DO UPDATE SET count = s.count + @count, message
     last_at = now()`)
 
 const (
-	// maxPendingPerPerson limits the runs of one person's workflows that wait for a slot. A run counts
-	// once more for every bytesPerRun of its trigger.
+	// maxPendingPerPerson limits the weight of the runs of one person's workflows that wait for a slot.
 	maxPendingPerPerson = 10_000
-	bytesPerRun         = 1 << 10
 	// maxFiredPerPerson limits the schedules of one person that fire in a tick. The others fire late.
 	maxFiredPerPerson = 200
 	// After minFired schedules and fireTime, a tick leaves the rest to the next one. Runs start only at its
@@ -145,6 +157,7 @@ var (
 	errMissed      = &failure{Code: "missed_schedule", Message: "instants missed in an outage were merged into one run"}
 	errNoMatch     = &failure{Code: "filter_false", Message: "the event did not match the trigger's filter or emoji"}
 	errSlowFilters = &failure{Code: "slow_filters", Message: "the filters of the owner's workflows take too long"}
+	errStorageFull = &failure{Code: "backlog_full", Message: workflow.StorageFull}
 	errTooOld      = &failure{Code: "stale", Message: "the event was committed more than 7 days ago"}
 )
 
@@ -156,7 +169,7 @@ type starter struct {
 	eventTime   time.Time          // the community's event clock, if the triggers are events
 	communities map[tenant.ID]bool // have new pending runs
 	skips       map[skipKey]api.Skip
-	backlogs    map[limit.QuotaOwner]int // the weight of pending runs, once it has been read
+	backlogs    map[limit.QuotaOwner]*backlog // once they have been read
 }
 
 type skipKey struct {
@@ -166,7 +179,8 @@ type skipKey struct {
 
 func (e *Engine) newStarter() *starter {
 	return &starter{
-		Engine: e, communities: map[tenant.ID]bool{}, skips: map[skipKey]api.Skip{}, backlogs: map[limit.QuotaOwner]int{},
+		Engine: e, communities: map[tenant.ID]bool{}, skips: map[skipKey]api.Skip{},
+		backlogs: map[limit.QuotaOwner]*backlog{},
 	}
 }
 
@@ -204,14 +218,16 @@ func (s *starter) start(
 		return nil, err
 	}
 	inserted := false
-	if backlog < maxPendingPerPerson {
+	refusal := backlog.refusal()
+	if refusal == nil {
 		s.communities[w.Community] = true
 		inserted, err = s.insertRun(ctx, w, t, id, payloadHash)
 	} else if payloadHash == nil { // only a webhook's retry needs to find its run
-		return s.skip(w, t, errBacklogFull), nil
+		return s.skip(w, t, refusal), nil
 	}
 	if inserted {
-		s.backlogs[w.quotaOwner()] += weight(t)
+		backlog.Pending += t.Weight()
+		backlog.Stored += t.Weight()
 	}
 	storedHash := payloadHash
 	if err == nil && !inserted {
@@ -219,7 +235,7 @@ func (s *starter) start(
 	}
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
-		return s.skip(w, t, errBacklogFull), nil
+		return s.skip(w, t, cmp.Or(refusal, errBacklogFull)), nil
 	case err != nil:
 		return nil, fmt.Errorf("insert run: %w", err)
 	case !bytes.Equal(storedHash, payloadHash):
@@ -229,25 +245,17 @@ func (s *starter) start(
 	return nil, nil
 }
 
-// backlog returns the weight of the pending runs of w's person.
-func (s *starter) backlog(ctx context.Context, w *liveWorkflow) (int, error) {
-	backlog, known := s.backlogs[w.quotaOwner()]
-	if known {
-		return backlog, nil
+// backlog returns the backlog of w's person, which the caller keeps up to date.
+func (s *starter) backlog(ctx context.Context, w *liveWorkflow) (*backlog, error) {
+	if b, known := s.backlogs[w.quotaOwner()]; known {
+		return b, nil
 	}
-	if err := sqlBacklog(w.Community, w.Person).Scan(ctx, s.conn(), &backlog); err != nil {
-		return 0, fmt.Errorf("count pending runs: %w", err)
+	b, err := sqlBacklog(w.Community, w.Person).One(ctx, s.conn())
+	if err != nil {
+		return nil, fmt.Errorf("weigh unfinished runs: %w", err)
 	}
-	s.backlogs[w.quotaOwner()] = backlog
-	return backlog, nil
-}
-
-func weight(t *workflow.Trigger) int {
-	size := len(t.Text)
-	for _, value := range t.Inputs {
-		size += len(value)
-	}
-	return 1 + size/bytesPerRun
+	s.backlogs[w.quotaOwner()] = b
+	return b, nil
 }
 
 // insertRun inserts a run unless it exists or the backlog is full. It audits webhook triggers,
@@ -257,7 +265,7 @@ func (s *starter) insertRun(
 ) (inserted bool, err error) {
 	insert := sqlInsertRun(insertRunArgs{
 		liveWorkflow: *w, Run: id, Trigger: t, Author: cmp.Or(t.TokenOwner, t.Author), PayloadHash: payloadHash,
-		Timestamp: t.Timestamp, Chain: t.Chain, Weight: weight(t),
+		Timestamp: t.Timestamp, Chain: t.Chain, Weight: t.Weight(),
 	})
 	if t.Type != workflow.OnWebhook {
 		tag, err := insert.Exec(ctx, s.conn())
@@ -380,7 +388,7 @@ func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
 	switch skipped {
 	case nil:
 		return id, nil
-	case errBacklogFull:
+	case errBacklogFull, errStorageFull:
 		return uuid.Nil(), fault.New(fault.RateLimited, skipped.Message)
 	case errLoop, errChainFull:
 		return uuid.Nil(), fault.New(fault.Restricted, skipped.Message)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -29,12 +31,49 @@ func (h *History) State(ctx context.Context) (api.WorkflowState, error) {
 	if !h.isOwner {
 		return state, nil
 	}
-	secrets, err := sqlListSecrets(h.key).All(ctx, h.engine.db)
+	stored, err := sqlListSecrets(h.key).All(ctx, h.engine.db)
 	if err != nil {
 		return state, fmt.Errorf("list secrets: %w", err)
 	}
-	state.Secrets = secrets
-	return state, nil
+	values, err := h.engine.openSecrets(ctx, h.key, stored)
+	for _, s := range stored {
+		if _, opens := values[s.Name]; opens {
+			state.Secrets = append(state.Secrets, s.WorkflowSecret)
+		}
+	}
+	return state, err
+}
+
+type hiddenRow struct {
+	Key uuid.UUID
+	H   string
+}
+
+// sqlBotsWorkflows returns the bots' workflows with ID $2, if user $3 moderates the community.
+var sqlBotsWorkflows = stmt.Query3[tenant.ID, uuid.UUID, nostr.PubKey, hiddenRow](`
+SELECT key, h FROM workflow.live_definitions
+WHERE community_id = $1 AND id = $2 AND workflow.is_bot($1, owner) AND workflow.moderates($1, $3)`,
+	stmt.Uses("definitions_id"))
+
+// SuspendHidden lets an admin of the community disable a bot's workflow in a channel that they cannot read. A leaver
+// can know its secret, and the channel can have lost all of its own admins. Anyone else gets ErrNotFound.
+func (e *Engine) SuspendHidden(
+	ctx context.Context, community tenant.ID, id uuid.UUID, user nostr.PubKey,
+) (none api.WorkflowState, _ error) {
+	rows, err := sqlBotsWorkflows(community, id, user).All(ctx, e.db)
+	if err != nil {
+		return none, fmt.Errorf("read workflow: %w", err)
+	}
+	if len(rows) == 0 {
+		return none, ErrNotFound
+	}
+	for _, row := range rows {
+		h := &History{engine: e, key: row.Key, id: id, user: user, community: community, channel: row.H, mayStop: true}
+		if err := h.Suspend(ctx, true); err != nil {
+			return none, err
+		}
+	}
+	return api.WorkflowState{Suspended: true, Secrets: []api.WorkflowSecret{}}, nil
 }
 
 // Suspend disables the workflow regardless of its definition, or reverses that. It requires an

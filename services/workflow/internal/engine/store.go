@@ -77,12 +77,14 @@ type saveRunArgs struct {
 	Outbox        []draft
 	StepStartedAt *time.Time
 	FinalTrigger  *workflow.Trigger
+	TriggerWeight int
 }
 
-// @final_trigger is NULL unless the run has ended.
+// @final_trigger is NULL unless the run has ended. The state adds to the weight, because it holds the steps' outputs.
 var sqlSaveRun = stmt.Exec[saveRunArgs](`
 UPDATE workflow.runs SET revision = revision + 1, status = @status, state = @state, outbox = @outbox,
     step_started_at = @step_started_at, trigger = coalesce(@final_trigger, trigger),
+    weight = @trigger_weight::integer + octet_length(@state::json::text) / `+fmt.Sprint(workflow.BytesPerWeight)+`,
     completed_at = CASE WHEN @final_trigger IS NOT NULL THEN now() END
 WHERE id = @id AND revision = @revision`, stmt.CrossesCommunities("runs"))
 
@@ -215,7 +217,7 @@ func queueSave(b *pgx.Batch, r *run) {
 	}
 	update := sqlSaveRun(saveRunArgs{
 		ID: r.id, Revision: r.revision, Status: r.status, State: r.state, Outbox: r.outbox,
-		StepStartedAt: r.stepStartedAt, FinalTrigger: finalTrigger,
+		StepStartedAt: r.stepStartedAt, FinalTrigger: finalTrigger, TriggerWeight: r.trigger.Weight(),
 	}).Queue(b)
 	update.Exec(func(tag pgconn.CommandTag) error {
 		if tag.RowsAffected() == 0 {

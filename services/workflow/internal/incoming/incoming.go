@@ -84,14 +84,10 @@ HAVING count(*) FILTER (WHERE w.channel_id = @key) < @max_per_channel
     AND count(*) FILTER (WHERE w.creator = @pubkey) < @max_per_creator
 RETURNING floor(extract(epoch FROM created_at))::bigint`, stmt.ScansCommunity("webhooks"))
 
-var sqlList = stmt.Query2[tenant.ID, int64, api.Webhook](`
-SELECT id, name, creator, issued_by, floor(extract(epoch FROM created_at))::bigint AS created_at,
-    coalesce(floor(extract(epoch FROM last_posted_at))::bigint, 0) AS last_posted_at,
-    last_problem, coalesce(floor(extract(epoch FROM last_problem_at))::bigint, 0) AS last_problem_at,
-    coalesce(workflow.channel_role($1, $2, creator, true), '') NOT IN ('owner', 'admin')
-        OR workflow.is_revoked($1, made_by) AS paused
-FROM workflow.webhooks WHERE community_id = $1 AND channel_id = $2 ORDER BY webhooks.created_at, id`,
-	stmt.Uses("webhooks_channel"))
+// sqlModeratedChannel returns the ID of the channel of webhook $3, if user $2 moderates the community.
+var sqlModeratedChannel = stmt.Query3[tenant.ID, nostr.PubKey, uuid.UUID, string](`
+SELECT c.h FROM workflow.webhooks w CROSS JOIN workflow.webhook_channels_by_id($1, w.channel_id) AS c
+WHERE w.id = $3 AND w.community_id = $1 AND NOT c.deleted AND workflow.moderates($1, $2)`)
 
 var sqlRevoke = stmt.Exec1[uuid.UUID](`DELETE FROM workflow.webhooks WHERE id = $1`,
 	stmt.CrossesCommunities("webhooks"))
@@ -219,32 +215,29 @@ func newSecret() string {
 	return secretPrefix + hex.EncodeToString(random[:])
 }
 
-// List returns a channel's webhooks. It requires an admin of the channel or the community.
-func (s *Service) List(ctx context.Context, caller httpapi.Caller, channelID string) (api.WebhookList, error) {
-	if !isLabel(channelID) {
-		return api.WebhookList{}, fault.New(fault.Invalid, "the channel parameter must be a channel ID")
+// channelToRevoke returns the ID of a webhook's channel, if the caller may revoke the webhook. The community's admins
+// may even in a channel that they cannot read, because that channel can have lost all of its own admins.
+func (s *Service) channelToRevoke(ctx context.Context, caller httpapi.Caller, id uuid.UUID) (string, error) {
+	switch h, err := sqlModeratedChannel(caller.Community, caller.PubKey, id).One(ctx, s.db); {
+	case err == nil:
+		return h, nil
+	case !errors.Is(err, pgx.ErrNoRows):
+		return "", fmt.Errorf("read channel: %w", err)
 	}
-	ch, err := s.administered(ctx, sqlChannelByID(caller.Community, caller.PubKey, channelID), errNoChannel)
-	if err != nil {
-		return api.WebhookList{}, err
+	ch, err := s.administered(ctx, sqlChannelByWebhook(caller.Community, caller.PubKey, id), ErrNotFound)
+	if err == nil && !ch.CanWrite && !ch.Archived {
+		return "", errReadOnly
 	}
-	webhooks, err := sqlList(caller.Community, ch.Key).All(ctx, s.db)
-	for i := range webhooks {
-		webhooks[i].Channel = ch.ID
-	}
-	return api.WebhookList{Webhooks: webhooks}, err
+	return ch.ID, err
 }
 
 // Revoke deletes a webhook, after any message that it is publishing. It requires an admin of the
 // community or of the webhook's channel, which may be archived. Its URL cannot be restored, so a session needs a
 // recent sign-in.
 func (s *Service) Revoke(ctx context.Context, caller httpapi.Caller, id uuid.UUID) error {
-	ch, err := s.administered(ctx, sqlChannelByWebhook(caller.Community, caller.PubKey, id), ErrNotFound)
+	h, err := s.channelToRevoke(ctx, caller, id)
 	if err != nil {
 		return err
-	}
-	if !ch.CanWrite && !ch.Archived {
-		return errReadOnly
 	}
 	if err := stepup.Check(ctx, s.db, caller.Community, caller.Origin, stepup.None); err != nil {
 		return err
@@ -257,7 +250,7 @@ func (s *Service) Revoke(ctx context.Context, caller httpapi.Caller, id uuid.UUI
 		if tag.RowsAffected() == 0 {
 			return ErrNotFound
 		}
-		record := auditRecord(caller.Community, "webhook.revoked", id, ch.ID, caller.PubKey[:])
+		record := auditRecord(caller.Community, "webhook.revoked", id, h, caller.PubKey[:])
 		return commitlog.AppendAudit(ctx, tx, record)
 	})
 }

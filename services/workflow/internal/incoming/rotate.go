@@ -34,17 +34,24 @@ UPDATE workflow.webhooks SET secret_hash = @hash, made_by = nullif(@made_by, '')
 WHERE id = @id AND community_id = @community
 RETURNING id, name, creator, issued_by, floor(extract(epoch FROM created_at))::bigint AS created_at`)
 
+var sqlManages = stmt.Query3[tenant.ID, uuid.UUID, nostr.PubKey, bool](`
+SELECT EXISTS (SELECT FROM workflow.webhooks
+    WHERE id = $2 AND community_id = $1 AND workflow.manages($1, channel_id, creator, $3))`)
+
 // Rotate replaces a webhook's secret, and returns the webhook with its new URL. It keeps the webhook's ID, and so its
-// threads. It requires an admin of the channel, and a recent sign-in, because the old URL cannot be restored.
+// threads. It requires the role of workflow.manages, and a recent sign-in, because the old URL cannot be restored.
 func (s *Service) Rotate(ctx context.Context, caller httpapi.Caller, ref api.WebhookRef) (w api.Webhook, _ error) {
 	ch, err := s.administered(ctx, sqlChannelByWebhook(caller.Community, caller.PubKey, ref.ID), ErrNotFound)
-	switch {
+	if err != nil {
+		return w, err
+	}
+	switch manages, err := sqlManages(caller.Community, ref.ID, caller.PubKey).One(ctx, s.db); {
 	case err != nil:
 		return w, err
-	case !ch.IsAdmin:
-		return w, errNotAdmin
 	case !ch.CanWrite:
 		return w, errReadOnly
+	case !manages:
+		return w, errNotAdmin
 	}
 	if err := stepup.Check(ctx, s.db, caller.Community, caller.Origin, stepup.None); err != nil {
 		return w, err

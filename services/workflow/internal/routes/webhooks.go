@@ -18,16 +18,12 @@ import (
 
 func (s *server) handleWebhooks(m *httpapi.Mux) {
 	m.Handle(api.CreateWebhook, s.webhooks.Create)
-	m.Handle(api.ListWebhooks, s.listWebhooks)
+	m.Handle(api.ListWebhooks, s.webhooks.List)
 	m.Handle(api.RevokeWebhook, s.revokeWebhook)
 	m.Handle(api.RotateWebhook, s.webhooks.Rotate)
 	m.HandleRaw(s.postMessage(false), api.PostWebhook, api.PostWebhookWithSecret)
 	m.HandleRaw(s.postMessage(true), api.PostMattermostWebhook)
 	m.HandleRaw(s.withBody(s.trigger), api.TriggerWorkflow)
-}
-
-func (s *server) listWebhooks(ctx context.Context, c httpapi.Caller, in api.WebhookQuery) (api.WebhookList, error) {
-	return s.webhooks.List(ctx, c, in.Channel)
 }
 
 func (s *server) revokeWebhook(ctx context.Context, c httpapi.Caller, in api.WebhookRef) (api.Empty, error) {

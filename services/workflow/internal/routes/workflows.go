@@ -59,7 +59,11 @@ func (s *server) getWorkflow(ctx context.Context, c httpapi.Caller, in api.Workf
 
 func (s *server) suspend(suspended bool) httpapi.Handler[api.WorkflowRef, api.WorkflowState] {
 	return func(ctx context.Context, c httpapi.Caller, in api.WorkflowRef) (api.WorkflowState, error) {
-		return s.change(ctx, c, in.ID, func(h *engine.History) error { return h.Suspend(ctx, suspended) })
+		state, err := s.change(ctx, c, in.ID, func(h *engine.History) error { return h.Suspend(ctx, suspended) })
+		if suspended && errors.Is(err, engine.ErrNotFound) {
+			return s.engine.SuspendHidden(ctx, c.Community, in.ID, c.PubKey)
+		}
+		return state, err
 	}
 }
 

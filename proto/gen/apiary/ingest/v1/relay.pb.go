@@ -639,6 +639,272 @@ func (*PublishRepositoryStateResponse) Descriptor() ([]byte, []int) {
 	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{9}
 }
 
+// WorkflowSecret is a workflow's secret, or its signing key if name and origin are empty.
+type WorkflowSecret struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// name is the name that the workflow's definition uses.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// origin is the only HTTP origin that may receive the secret.
+	Origin string `protobuf:"bytes,2,opt,name=origin,proto3" json:"origin,omitempty"`
+	// value is the clear text or the stored form, depending on the message that contains it.
+	Value         []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkflowSecret) Reset() {
+	*x = WorkflowSecret{}
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkflowSecret) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkflowSecret) ProtoMessage() {}
+
+func (x *WorkflowSecret) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkflowSecret.ProtoReflect.Descriptor instead.
+func (*WorkflowSecret) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *WorkflowSecret) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *WorkflowSecret) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
+func (x *WorkflowSecret) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+// SealWorkflowSecretRequest holds a secret in clear text.
+type SealWorkflowSecretRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// workflow is the key of the workflow's row, a UUID.
+	Workflow string `protobuf:"bytes,1,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	// secret has the clear text.
+	Secret        *WorkflowSecret `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SealWorkflowSecretRequest) Reset() {
+	*x = SealWorkflowSecretRequest{}
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SealWorkflowSecretRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SealWorkflowSecretRequest) ProtoMessage() {}
+
+func (x *SealWorkflowSecretRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SealWorkflowSecretRequest.ProtoReflect.Descriptor instead.
+func (*SealWorkflowSecretRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *SealWorkflowSecretRequest) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *SealWorkflowSecretRequest) GetSecret() *WorkflowSecret {
+	if x != nil {
+		return x.Secret
+	}
+	return nil
+}
+
+// SealWorkflowSecretResponse holds the stored form of a secret.
+type SealWorkflowSecretResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// value opens only with the same workflow, name and origin.
+	Value         []byte `protobuf:"bytes,1,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SealWorkflowSecretResponse) Reset() {
+	*x = SealWorkflowSecretResponse{}
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SealWorkflowSecretResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SealWorkflowSecretResponse) ProtoMessage() {}
+
+func (x *SealWorkflowSecretResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SealWorkflowSecretResponse.ProtoReflect.Descriptor instead.
+func (*SealWorkflowSecretResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *SealWorkflowSecretResponse) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+// OpenWorkflowSecretsRequest holds secrets as they are stored.
+type OpenWorkflowSecretsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// workflow is the key of the workflow's row, a UUID.
+	Workflow string `protobuf:"bytes,1,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	// secrets have their stored form.
+	Secrets       []*WorkflowSecret `protobuf:"bytes,2,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenWorkflowSecretsRequest) Reset() {
+	*x = OpenWorkflowSecretsRequest{}
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenWorkflowSecretsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenWorkflowSecretsRequest) ProtoMessage() {}
+
+func (x *OpenWorkflowSecretsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenWorkflowSecretsRequest.ProtoReflect.Descriptor instead.
+func (*OpenWorkflowSecretsRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *OpenWorkflowSecretsRequest) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *OpenWorkflowSecretsRequest) GetSecrets() []*WorkflowSecret {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
+// OpenWorkflowSecretsResponse holds secrets in clear text.
+type OpenWorkflowSecretsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// secrets omits those that cannot be decrypted.
+	Secrets       []*WorkflowSecret `protobuf:"bytes,1,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenWorkflowSecretsResponse) Reset() {
+	*x = OpenWorkflowSecretsResponse{}
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenWorkflowSecretsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenWorkflowSecretsResponse) ProtoMessage() {}
+
+func (x *OpenWorkflowSecretsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenWorkflowSecretsResponse.ProtoReflect.Descriptor instead.
+func (*OpenWorkflowSecretsResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *OpenWorkflowSecretsResponse) GetSecrets() []*WorkflowSecret {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
 var File_apiary_ingest_v1_relay_proto protoreflect.FileDescriptor
 
 const file_apiary_ingest_v1_relay_proto_rawDesc = "" +
@@ -690,12 +956,28 @@ const file_apiary_ingest_v1_relay_proto_rawDesc = "" +
 	"\x1dPublishRepositoryStateRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\" \n" +
-	"\x1ePublishRepositoryStateResponse2\xc6\x03\n" +
+	"\x1ePublishRepositoryStateResponse\"R\n" +
+	"\x0eWorkflowSecret\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06origin\x18\x02 \x01(\tR\x06origin\x12\x14\n" +
+	"\x05value\x18\x03 \x01(\fR\x05value\"q\n" +
+	"\x19SealWorkflowSecretRequest\x12\x1a\n" +
+	"\bworkflow\x18\x01 \x01(\tR\bworkflow\x128\n" +
+	"\x06secret\x18\x02 \x01(\v2 .apiary.ingest.v1.WorkflowSecretR\x06secret\"2\n" +
+	"\x1aSealWorkflowSecretResponse\x12\x14\n" +
+	"\x05value\x18\x01 \x01(\fR\x05value\"t\n" +
+	"\x1aOpenWorkflowSecretsRequest\x12\x1a\n" +
+	"\bworkflow\x18\x01 \x01(\tR\bworkflow\x12:\n" +
+	"\asecrets\x18\x02 \x03(\v2 .apiary.ingest.v1.WorkflowSecretR\asecrets\"Y\n" +
+	"\x1bOpenWorkflowSecretsResponse\x12:\n" +
+	"\asecrets\x18\x01 \x03(\v2 .apiary.ingest.v1.WorkflowSecretR\asecrets2\xab\x05\n" +
 	"\fRelayService\x12c\n" +
 	"\x0ePublishAsRelay\x12'.apiary.ingest.v1.PublishAsRelayRequest\x1a(.apiary.ingest.v1.PublishAsRelayResponse\x12f\n" +
 	"\x0fResolveMentions\x12(.apiary.ingest.v1.ResolveMentionsRequest\x1a).apiary.ingest.v1.ResolveMentionsResponse\x12l\n" +
 	"\x11TranslateSlackIDs\x12*.apiary.ingest.v1.TranslateSlackIDsRequest\x1a+.apiary.ingest.v1.TranslateSlackIDsResponse\x12{\n" +
-	"\x16PublishRepositoryState\x12/.apiary.ingest.v1.PublishRepositoryStateRequest\x1a0.apiary.ingest.v1.PublishRepositoryStateResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
+	"\x16PublishRepositoryState\x12/.apiary.ingest.v1.PublishRepositoryStateRequest\x1a0.apiary.ingest.v1.PublishRepositoryStateResponse\x12o\n" +
+	"\x12SealWorkflowSecret\x12+.apiary.ingest.v1.SealWorkflowSecretRequest\x1a,.apiary.ingest.v1.SealWorkflowSecretResponse\x12r\n" +
+	"\x13OpenWorkflowSecrets\x12,.apiary.ingest.v1.OpenWorkflowSecretsRequest\x1a-.apiary.ingest.v1.OpenWorkflowSecretsResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
 
 var (
 	file_apiary_ingest_v1_relay_proto_rawDescOnce sync.Once
@@ -709,7 +991,7 @@ func file_apiary_ingest_v1_relay_proto_rawDescGZIP() []byte {
 	return file_apiary_ingest_v1_relay_proto_rawDescData
 }
 
-var file_apiary_ingest_v1_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_apiary_ingest_v1_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_apiary_ingest_v1_relay_proto_goTypes = []any{
 	(*PublishAsRelayRequest)(nil),          // 0: apiary.ingest.v1.PublishAsRelayRequest
 	(*RelayDraft)(nil),                     // 1: apiary.ingest.v1.RelayDraft
@@ -721,30 +1003,42 @@ var file_apiary_ingest_v1_relay_proto_goTypes = []any{
 	(*TranslateSlackIDsResponse)(nil),      // 7: apiary.ingest.v1.TranslateSlackIDsResponse
 	(*PublishRepositoryStateRequest)(nil),  // 8: apiary.ingest.v1.PublishRepositoryStateRequest
 	(*PublishRepositoryStateResponse)(nil), // 9: apiary.ingest.v1.PublishRepositoryStateResponse
-	nil,                                    // 10: apiary.ingest.v1.TranslateSlackIDsResponse.KnownEntry
-	(*OverlayTag)(nil),                     // 11: apiary.ingest.v1.OverlayTag
-	(v1.Reason)(0),                         // 12: apiary.common.v1.Reason
+	(*WorkflowSecret)(nil),                 // 10: apiary.ingest.v1.WorkflowSecret
+	(*SealWorkflowSecretRequest)(nil),      // 11: apiary.ingest.v1.SealWorkflowSecretRequest
+	(*SealWorkflowSecretResponse)(nil),     // 12: apiary.ingest.v1.SealWorkflowSecretResponse
+	(*OpenWorkflowSecretsRequest)(nil),     // 13: apiary.ingest.v1.OpenWorkflowSecretsRequest
+	(*OpenWorkflowSecretsResponse)(nil),    // 14: apiary.ingest.v1.OpenWorkflowSecretsResponse
+	nil,                                    // 15: apiary.ingest.v1.TranslateSlackIDsResponse.KnownEntry
+	(*OverlayTag)(nil),                     // 16: apiary.ingest.v1.OverlayTag
+	(v1.Reason)(0),                         // 17: apiary.common.v1.Reason
 }
 var file_apiary_ingest_v1_relay_proto_depIdxs = []int32{
 	1,  // 0: apiary.ingest.v1.PublishAsRelayRequest.drafts:type_name -> apiary.ingest.v1.RelayDraft
-	11, // 1: apiary.ingest.v1.RelayDraft.tags:type_name -> apiary.ingest.v1.OverlayTag
+	16, // 1: apiary.ingest.v1.RelayDraft.tags:type_name -> apiary.ingest.v1.OverlayTag
 	3,  // 2: apiary.ingest.v1.PublishAsRelayResponse.results:type_name -> apiary.ingest.v1.RelayResult
-	12, // 3: apiary.ingest.v1.RelayResult.reason:type_name -> apiary.common.v1.Reason
-	11, // 4: apiary.ingest.v1.ResolveMentionsResponse.tags:type_name -> apiary.ingest.v1.OverlayTag
-	10, // 5: apiary.ingest.v1.TranslateSlackIDsResponse.known:type_name -> apiary.ingest.v1.TranslateSlackIDsResponse.KnownEntry
-	0,  // 6: apiary.ingest.v1.RelayService.PublishAsRelay:input_type -> apiary.ingest.v1.PublishAsRelayRequest
-	4,  // 7: apiary.ingest.v1.RelayService.ResolveMentions:input_type -> apiary.ingest.v1.ResolveMentionsRequest
-	6,  // 8: apiary.ingest.v1.RelayService.TranslateSlackIDs:input_type -> apiary.ingest.v1.TranslateSlackIDsRequest
-	8,  // 9: apiary.ingest.v1.RelayService.PublishRepositoryState:input_type -> apiary.ingest.v1.PublishRepositoryStateRequest
-	2,  // 10: apiary.ingest.v1.RelayService.PublishAsRelay:output_type -> apiary.ingest.v1.PublishAsRelayResponse
-	5,  // 11: apiary.ingest.v1.RelayService.ResolveMentions:output_type -> apiary.ingest.v1.ResolveMentionsResponse
-	7,  // 12: apiary.ingest.v1.RelayService.TranslateSlackIDs:output_type -> apiary.ingest.v1.TranslateSlackIDsResponse
-	9,  // 13: apiary.ingest.v1.RelayService.PublishRepositoryState:output_type -> apiary.ingest.v1.PublishRepositoryStateResponse
-	10, // [10:14] is the sub-list for method output_type
-	6,  // [6:10] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	17, // 3: apiary.ingest.v1.RelayResult.reason:type_name -> apiary.common.v1.Reason
+	16, // 4: apiary.ingest.v1.ResolveMentionsResponse.tags:type_name -> apiary.ingest.v1.OverlayTag
+	15, // 5: apiary.ingest.v1.TranslateSlackIDsResponse.known:type_name -> apiary.ingest.v1.TranslateSlackIDsResponse.KnownEntry
+	10, // 6: apiary.ingest.v1.SealWorkflowSecretRequest.secret:type_name -> apiary.ingest.v1.WorkflowSecret
+	10, // 7: apiary.ingest.v1.OpenWorkflowSecretsRequest.secrets:type_name -> apiary.ingest.v1.WorkflowSecret
+	10, // 8: apiary.ingest.v1.OpenWorkflowSecretsResponse.secrets:type_name -> apiary.ingest.v1.WorkflowSecret
+	0,  // 9: apiary.ingest.v1.RelayService.PublishAsRelay:input_type -> apiary.ingest.v1.PublishAsRelayRequest
+	4,  // 10: apiary.ingest.v1.RelayService.ResolveMentions:input_type -> apiary.ingest.v1.ResolveMentionsRequest
+	6,  // 11: apiary.ingest.v1.RelayService.TranslateSlackIDs:input_type -> apiary.ingest.v1.TranslateSlackIDsRequest
+	8,  // 12: apiary.ingest.v1.RelayService.PublishRepositoryState:input_type -> apiary.ingest.v1.PublishRepositoryStateRequest
+	11, // 13: apiary.ingest.v1.RelayService.SealWorkflowSecret:input_type -> apiary.ingest.v1.SealWorkflowSecretRequest
+	13, // 14: apiary.ingest.v1.RelayService.OpenWorkflowSecrets:input_type -> apiary.ingest.v1.OpenWorkflowSecretsRequest
+	2,  // 15: apiary.ingest.v1.RelayService.PublishAsRelay:output_type -> apiary.ingest.v1.PublishAsRelayResponse
+	5,  // 16: apiary.ingest.v1.RelayService.ResolveMentions:output_type -> apiary.ingest.v1.ResolveMentionsResponse
+	7,  // 17: apiary.ingest.v1.RelayService.TranslateSlackIDs:output_type -> apiary.ingest.v1.TranslateSlackIDsResponse
+	9,  // 18: apiary.ingest.v1.RelayService.PublishRepositoryState:output_type -> apiary.ingest.v1.PublishRepositoryStateResponse
+	12, // 19: apiary.ingest.v1.RelayService.SealWorkflowSecret:output_type -> apiary.ingest.v1.SealWorkflowSecretResponse
+	14, // 20: apiary.ingest.v1.RelayService.OpenWorkflowSecrets:output_type -> apiary.ingest.v1.OpenWorkflowSecretsResponse
+	15, // [15:21] is the sub-list for method output_type
+	9,  // [9:15] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_apiary_ingest_v1_relay_proto_init() }
@@ -759,7 +1053,7 @@ func file_apiary_ingest_v1_relay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_relay_proto_rawDesc), len(file_apiary_ingest_v1_relay_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,13 +23,16 @@ const (
 	RelayService_ResolveMentions_FullMethodName        = "/apiary.ingest.v1.RelayService/ResolveMentions"
 	RelayService_TranslateSlackIDs_FullMethodName      = "/apiary.ingest.v1.RelayService/TranslateSlackIDs"
 	RelayService_PublishRepositoryState_FullMethodName = "/apiary.ingest.v1.RelayService/PublishRepositoryState"
+	RelayService_SealWorkflowSecret_FullMethodName     = "/apiary.ingest.v1.RelayService/SealWorkflowSecret"
+	RelayService_OpenWorkflowSecrets_FullMethodName    = "/apiary.ingest.v1.RelayService/OpenWorkflowSecrets"
 )
 
 // RelayServiceClient is the client API for RelayService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// RelayService publishes events that are signed with the relay's key. Called by workflow and media.
+// RelayService publishes events that are signed with the relay's key, and encrypts workflows' secrets.
+// Called by workflow and media.
 type RelayServiceClient interface {
 	// PublishAsRelay signs and stores events in order, accepting or rejecting each one separately. It
 	// is idempotent, because an identical draft has the same event ID. After an error, some of the
@@ -43,6 +46,10 @@ type RelayServiceClient interface {
 	// PublishRepositoryState publishes a hosted Git repository's refs as kind 30618, unless that event
 	// is up to date.
 	PublishRepositoryState(ctx context.Context, in *PublishRepositoryStateRequest, opts ...grpc.CallOption) (*PublishRepositoryStateResponse, error)
+	// SealWorkflowSecret encrypts a secret for the caller to store. Only ingest has the escrow secret.
+	SealWorkflowSecret(ctx context.Context, in *SealWorkflowSecretRequest, opts ...grpc.CallOption) (*SealWorkflowSecretResponse, error)
+	// OpenWorkflowSecrets decrypts stored secrets of one workflow. It decrypts nothing else.
+	OpenWorkflowSecrets(ctx context.Context, in *OpenWorkflowSecretsRequest, opts ...grpc.CallOption) (*OpenWorkflowSecretsResponse, error)
 }
 
 type relayServiceClient struct {
@@ -93,11 +100,32 @@ func (c *relayServiceClient) PublishRepositoryState(ctx context.Context, in *Pub
 	return out, nil
 }
 
+func (c *relayServiceClient) SealWorkflowSecret(ctx context.Context, in *SealWorkflowSecretRequest, opts ...grpc.CallOption) (*SealWorkflowSecretResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SealWorkflowSecretResponse)
+	err := c.cc.Invoke(ctx, RelayService_SealWorkflowSecret_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *relayServiceClient) OpenWorkflowSecrets(ctx context.Context, in *OpenWorkflowSecretsRequest, opts ...grpc.CallOption) (*OpenWorkflowSecretsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(OpenWorkflowSecretsResponse)
+	err := c.cc.Invoke(ctx, RelayService_OpenWorkflowSecrets_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // RelayServiceServer is the server API for RelayService service.
 // All implementations must embed UnimplementedRelayServiceServer
 // for forward compatibility.
 //
-// RelayService publishes events that are signed with the relay's key. Called by workflow and media.
+// RelayService publishes events that are signed with the relay's key, and encrypts workflows' secrets.
+// Called by workflow and media.
 type RelayServiceServer interface {
 	// PublishAsRelay signs and stores events in order, accepting or rejecting each one separately. It
 	// is idempotent, because an identical draft has the same event ID. After an error, some of the
@@ -111,6 +139,10 @@ type RelayServiceServer interface {
 	// PublishRepositoryState publishes a hosted Git repository's refs as kind 30618, unless that event
 	// is up to date.
 	PublishRepositoryState(context.Context, *PublishRepositoryStateRequest) (*PublishRepositoryStateResponse, error)
+	// SealWorkflowSecret encrypts a secret for the caller to store. Only ingest has the escrow secret.
+	SealWorkflowSecret(context.Context, *SealWorkflowSecretRequest) (*SealWorkflowSecretResponse, error)
+	// OpenWorkflowSecrets decrypts stored secrets of one workflow. It decrypts nothing else.
+	OpenWorkflowSecrets(context.Context, *OpenWorkflowSecretsRequest) (*OpenWorkflowSecretsResponse, error)
 	mustEmbedUnimplementedRelayServiceServer()
 }
 
@@ -132,6 +164,12 @@ func (UnimplementedRelayServiceServer) TranslateSlackIDs(context.Context, *Trans
 }
 func (UnimplementedRelayServiceServer) PublishRepositoryState(context.Context, *PublishRepositoryStateRequest) (*PublishRepositoryStateResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PublishRepositoryState not implemented")
+}
+func (UnimplementedRelayServiceServer) SealWorkflowSecret(context.Context, *SealWorkflowSecretRequest) (*SealWorkflowSecretResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SealWorkflowSecret not implemented")
+}
+func (UnimplementedRelayServiceServer) OpenWorkflowSecrets(context.Context, *OpenWorkflowSecretsRequest) (*OpenWorkflowSecretsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method OpenWorkflowSecrets not implemented")
 }
 func (UnimplementedRelayServiceServer) mustEmbedUnimplementedRelayServiceServer() {}
 func (UnimplementedRelayServiceServer) testEmbeddedByValue()                      {}
@@ -226,6 +264,42 @@ func _RelayService_PublishRepositoryState_Handler(srv interface{}, ctx context.C
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RelayService_SealWorkflowSecret_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SealWorkflowSecretRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RelayServiceServer).SealWorkflowSecret(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RelayService_SealWorkflowSecret_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RelayServiceServer).SealWorkflowSecret(ctx, req.(*SealWorkflowSecretRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RelayService_OpenWorkflowSecrets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(OpenWorkflowSecretsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RelayServiceServer).OpenWorkflowSecrets(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RelayService_OpenWorkflowSecrets_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RelayServiceServer).OpenWorkflowSecrets(ctx, req.(*OpenWorkflowSecretsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // RelayService_ServiceDesc is the grpc.ServiceDesc for RelayService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -248,6 +322,14 @@ var RelayService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "PublishRepositoryState",
 			Handler:    _RelayService_PublishRepositoryState_Handler,
+		},
+		{
+			MethodName: "SealWorkflowSecret",
+			Handler:    _RelayService_SealWorkflowSecret_Handler,
+		},
+		{
+			MethodName: "OpenWorkflowSecrets",
+			Handler:    _RelayService_OpenWorkflowSecrets_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -13,21 +13,16 @@ import (
 // Webhook are the subcommands of "apiary webhook".
 type Webhook struct {
 	Create webhookCreateCmd `cmd:"" help:"Create a URL for Slack clients, Alertmanager, Grafana or GitHub, and print it."`
-	List   webhookListCmd   `cmd:"" help:"List a channel's webhooks."`
+	List   webhookListCmd   `cmd:"" help:"List a channel's webhooks, or all of the community's."`
 	Move   webhookMoveCmd   `cmd:"" help:"Move a webhook to a bot, and resume it if it has stopped. Its URL stays."`
 	Rotate webhookRotateCmd `cmd:"" help:"Replace a webhook's secret, and print its new URL. Its threads continue."`
 	Revoke webhookRevokeCmd `cmd:"" help:"Revoke a webhook immediately. Its messages remain."`
 }
 
-// webhookFlags are shared by the commands that name a channel.
-type webhookFlags struct {
+type webhookCreateCmd struct {
 	command.RequestFlags `embed:""`
 	Channel              command.Channel `help:"Channel that you own or administer." required:"" env:"-" placeholder:"CHANNEL"`
-}
-
-type webhookCreateCmd struct {
-	webhookFlags `embed:""`
-	Name         string `arg:"" help:"Name that is shown as the author of the messages."`
+	Name                 string          `arg:"" help:"Name that is shown as the author of the messages."`
 }
 
 func (c *webhookCreateCmd) Run(ctx context.Context, env command.Env) error {
@@ -42,17 +37,38 @@ func (c *webhookCreateCmd) Run(ctx context.Context, env command.Env) error {
 }
 
 type webhookListCmd struct {
-	webhookFlags `embed:""`
+	command.RequestFlags `embed:""`
+	Channel              command.Channel `help:"Channel that you own or administer. Without it, an admin of the community gets all webhooks." env:"-" placeholder:"CHANNEL"`
+}
+
+func (c *webhookListCmd) fetch(ctx context.Context, relay *sdk.Client) ([]api.Webhook, error) {
+	webhooks := []api.Webhook{}
+	query := api.WebhookQuery{Channel: c.Channel.ID}
+	for {
+		page, err := api.ListWebhooks.Call(ctx, relay, query)
+		webhooks = append(webhooks, page.Webhooks...)
+		if err != nil || page.Next == uuid.Nil() {
+			return webhooks, err
+		}
+		query.After = page.Next
+	}
 }
 
 func (c *webhookListCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list webhooks", func(ctx context.Context, relay *sdk.Client) error {
-		list, err := api.ListWebhooks.Call(ctx, relay, api.WebhookQuery{Channel: c.Channel.ID})
+		webhooks, err := c.fetch(ctx, relay)
 		if err != nil {
 			return err
 		}
-		header := []any{"ID", "NAME", "CREATOR", "STATE", "LAST MESSAGE", "LAST PROBLEM"}
-		return command.List(env, list.Webhooks, header, func(w api.Webhook) []any {
+		header := []any{"ID", "NAME", "CREATOR", "STATE", "LAST MESSAGE", "LAST PROBLEM", "CHANNEL", "ISSUED BY"}
+		return command.List(env, webhooks, header, func(w api.Webhook) []any {
+			issuer := "-"
+			if !w.IssuedBy.IsZero() {
+				issuer = w.IssuedBy.String()[:8]
+			}
+			if w.Hidden {
+				return []any{w.ID, "-", w.Creator.String()[:8], "-", "-", "-", "(private)", issuer}
+			}
 			state := "active"
 			if w.Paused {
 				state = "paused"
@@ -65,7 +81,7 @@ func (c *webhookListCmd) Run(ctx context.Context, env command.Env) error {
 			if w.LastProblemAt != 0 {
 				problem = time.Unix(w.LastProblemAt, 0).Format(time.DateTime) + " " + w.LastProblem
 			}
-			return []any{w.ID, w.Name, w.Creator.String()[:8], state, last, problem}
+			return []any{w.ID, w.Name, w.Creator.String()[:8], state, last, problem, w.ChannelName, issuer}
 		})
 	})
 }

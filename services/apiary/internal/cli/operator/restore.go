@@ -161,6 +161,7 @@ func (c *Restore) restore(ctx context.Context, env command.Env, archive *backup.
 		env.Notef("warning: the relay may have other keys than the archive, in which case each restored audit log gets " +
 			"a log.resigned entry; before a new relay's first start, extract the keys with --check --keys-dir")
 	}
+	archive.OwnEscrowSecret = storage.keys[backup.EscrowKey]
 	archive.SaveKeys = func() error { return writeKeys(env, dir, archive) }
 	err = storage.with(ctx, env, true, func(relay *backup.Relay) error { return relay.Restore(ctx, archive) })
 	if err == nil && archive.Replay.Queued > 0 {

@@ -6,8 +6,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 )
 
-// sqlBotSecrets returns the bots' secrets that the leavers issued, except in channels that @viewer cannot see. Package
-// bots tells those channels itself.
+// sqlBotSecrets returns the bots' secrets that the leavers issued. Of those in channels that @viewer cannot see, it
+// returns only the ID and the bot, which is enough to stop them.
 var sqlBotSecrets = stmt.Query[orphanArgs, api.Orphan](withLeavers+`, issued (type, id, name, bot, channel_id) AS (
     SELECT 'token', t.id, t.name, t.issuer, NULL::bigint FROM ingest.credentials t
     WHERE t.issuer = ANY (ARRAY(SELECT pubkey FROM ingest.bots WHERE community_id = @community))
@@ -22,11 +22,14 @@ var sqlBotSecrets = stmt.Query[orphanArgs, api.Orphan](withLeavers+`, issued (ty
         AND EXISTS (SELECT FROM ingest.events_by_id(@community, d.version) AS e
             WHERE `+access.Live("@community", "e", access.DatabaseTime)+`)
 )
-SELECT i.type, i.id, i.name, coalesce(ch.name, '') AS channel_name, b.name AS bot_name
+SELECT i.type, i.id, CASE WHEN v.visible THEN i.name ELSE '' END AS name,
+    CASE WHEN v.visible THEN coalesce(ch.name, '') ELSE '' END AS channel_name, b.name AS bot_name
 FROM issued i
 CROSS JOIN LATERAL (SELECT name FROM ingest.bots WHERE community_id = @community AND pubkey = i.bot OFFSET 0) AS b
 LEFT JOIN ingest.channels_by_id(@community, i.channel_id) AS ch ON true
-WHERE i.channel_id IS NULL OR ch.id IS NOT NULL AND `+access.SeesChannel("@community", "ch", "@viewer")+`
+CROSS JOIN LATERAL (
+    SELECT i.channel_id IS NULL OR `+access.SeesChannel("@community", "ch", "@viewer")+` AS visible OFFSET 0) AS v
+WHERE i.channel_id IS NULL OR ch.id IS NOT NULL AND ch.deleted_at IS NULL
 ORDER BY 1, 3, 2 LIMIT @limit`,
 	stmt.Uses("agents_owner", "credentials_issuer"),
 	stmt.ScansCommunity("archived_identities", "bots", "definitions", "webhooks"))

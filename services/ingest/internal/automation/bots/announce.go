@@ -81,6 +81,9 @@ type change struct {
 	State, Type, Name string
 	// Person is whose loss of access has caused the change. It can be empty.
 	Person string
+	// ID and Owner are set for a webhook or a workflow.
+	ID    uuid.UUID
+	Owner nostr.PubKey
 }
 
 func nameOf(key string) string {
@@ -91,13 +94,13 @@ var sqlRecordChannel = stmt.Query2[tenant.ID, int64, change](`
 WITH webhooks AS (
     UPDATE workflow.webhooks i SET announced = `+webhookState+`
     WHERE i.community_id = $1 AND i.channel_id = $2 AND i.announced <> `+webhookState+`
-    RETURNING announced, 'webhook' AS type, name, creator AS owner, issued_by, NULL::bytea AS forwards_for
+    RETURNING announced, 'webhook' AS type, id, name, creator AS owner, issued_by, NULL::bytea AS forwards_for
 ), workflows AS (
     UPDATE workflow.definitions i SET announced = `+workflowState+`
     WHERE i.community_id = $1 AND i.channel_id = $2 AND i.announced <> `+workflowState+`
-    RETURNING announced, 'workflow' AS type, name, owner, issued_by, forwards_for
+    RETURNING announced, 'workflow' AS type, id, name, owner, issued_by, forwards_for
 )
-SELECT q.announced AS state, q.type, q.name,
+SELECT q.announced AS state, q.type, q.name, q.id, q.owner,
     `+nameOf(`CASE q.announced WHEN '`+stopped+`' THEN q.owner WHEN '`+exposed+`' THEN q.issued_by
         ELSE q.forwards_for END`)+` AS person
 FROM (TABLE webhooks UNION ALL TABLE workflows) AS q ORDER BY q.type, q.name`,
@@ -151,7 +154,7 @@ func (s *Server) Announce(ctx context.Context, limit int) (handled int, err erro
 		tell(ch.Community, func(tx *txn.Tx) error { return tellChannel(ctx, tx, ch) })
 	}
 	for _, bot := range bots {
-		tell(bot.Community, func(tx *txn.Tx) error { return tellModerators(ctx, tx, bot) })
+		tell(bot.Community, func(tx *txn.Tx) error { return tellOfTokens(ctx, tx, bot) })
 	}
 	return handled, err
 }
@@ -191,6 +194,14 @@ func tellChannel(ctx context.Context, tx *txn.Tx, ch changedChannel) error {
 	if err != nil {
 		return fmt.Errorf("record changed integrations: %w", err)
 	}
+	admins, err := sqlChannelAdmins(tx.Community, ch.Key, maxTold).All(ctx, tx.Conn)
+	if err != nil {
+		return fmt.Errorf("list channel's admins: %w", err)
+	}
+	remedy := "An admin of this channel should rotate those secrets."
+	if len(admins) == 0 {
+		remedy = "This channel has no admin, so the community's admins have been asked to rotate or stop them."
+	}
 	text := markdown.Join("\n\n",
 		section(changes, stopped, "These integrations have stopped, because their owner lost access or the session "+
 			"that made them was revoked. An admin of this channel can resume each one by moving it to a bot. Its URL stays."),
@@ -198,19 +209,38 @@ func tellChannel(ctx context.Context, tx *txn.Tx, ch changedChannel) error {
 			"the person who set them up can no longer read it. An admin of this channel can check where each one sends "+
 			"them, and resume it by moving it to its bot again."),
 		section(changes, exposed, "These integrations still work, but the person who issued their secrets no longer has "+
-			"access. An admin of this channel should rotate those secrets."))
+			"access. "+remedy))
 	if text == "" {
 		return nil
 	}
-	admins, err := sqlChannelAdmins(tx.Community, ch.Key, maxTold).All(ctx, tx.Conn)
-	if err != nil {
-		return fmt.Errorf("list channel's admins: %w", err)
+	if err := emitNotice(ctx, tx, ch.H, text, admins...); err != nil || len(admins) > 0 {
+		return err
 	}
-	return emitNotice(ctx, tx, ch.H, text, admins...)
+	return escalate(ctx, tx, changes)
 }
 
-// tellModerators posts in each moderator's conversation with the bot.
-func tellModerators(ctx context.Context, tx *txn.Tx, bot botRow) error {
+// escalate tells the moderators of a channel's exposed secrets. They may not be able to read the channel, so the notice
+// names only IDs.
+func escalate(ctx context.Context, tx *txn.Tx, changes []change) error {
+	byBot := map[nostr.PubKey][]change{}
+	for _, c := range changes {
+		if c.State == exposed {
+			c.Name = c.ID.String()
+			byBot[c.Owner] = append(byBot[c.Owner], c)
+		}
+	}
+	for bot, list := range byBot {
+		text := section(list, exposed, "These integrations of this bot still work, but the person who issued their "+
+			"secrets no longer has access, and their channel has no admin. If you can read that channel, rotate the "+
+			"secrets. Otherwise, stop them with `apiary webhook revoke ID` or `apiary workflow disable ID`.")
+		if err := tellModerators(ctx, tx, bot, text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func tellOfTokens(ctx context.Context, tx *txn.Tx, bot botRow) error {
 	changes, err := sqlRecordBot(tx.Community, bot.PubKey).All(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("record changed tokens: %w", err)
@@ -220,13 +250,18 @@ func tellModerators(ctx context.Context, tx *txn.Tx, bot botRow) error {
 	if text == "" {
 		return nil
 	}
+	return tellModerators(ctx, tx, bot.PubKey, text)
+}
+
+// tellModerators posts in each moderator's conversation with the bot.
+func tellModerators(ctx context.Context, tx *txn.Tx, bot nostr.PubKey, text string) error {
 	moderators, err := sqlModerators(tx.Community, maxTold).All(ctx, tx.Conn)
 	if err != nil {
 		return fmt.Errorf("list moderators: %w", err)
 	}
-	tx.Actor = bot.PubKey
+	tx.Actor = bot
 	for _, moderator := range moderators {
-		keys := []nostr.PubKey{bot.PubKey, moderator}
+		keys := []nostr.PubKey{bot, moderator}
 		h, err := channel.FindDirect(ctx, tx, keys)
 		if err == nil && h == "" {
 			h = uuid.New().String()

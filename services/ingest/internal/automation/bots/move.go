@@ -31,7 +31,7 @@ import (
 // movable is a webhook or a workflow in a channel that the caller can read.
 type movable struct {
 	H string
-	// Manages is true if the caller can write in the channel as its owner or admin.
+	// Manages is true if the caller may move it.
 	Manages bool
 	// Source and Version are those of a workflow's definition.
 	Source  string
@@ -40,16 +40,18 @@ type movable struct {
 	SavedAt int64
 }
 
-const manages = `coalesce(workflow.channel_role($1, ch.id, $3, true), '') IN ('owner', 'admin') AND ch.type <> 'dm'`
+func manages(owner string) string {
+	return `workflow.manages($1, ch.id, ` + owner + `, $3) AND ch.type <> 'dm'`
+}
 
 var sqlWebhook = stmt.Query3[tenant.ID, uuid.UUID, nostr.PubKey, movable](`
-SELECT ch.h, ` + manages + ` AS manages
+SELECT ch.h, ` + manages("w.creator") + ` AS manages
 FROM workflow.webhooks w CROSS JOIN ingest.channels_by_id($1, w.channel_id) AS ch
 WHERE w.id = $2 AND w.community_id = $1 AND workflow.channel_role($1, ch.id, $3, false) IS NOT NULL`)
 
 // sqlWorkflow chooses among workflows with one ID as the workflow service does.
 var sqlWorkflow = stmt.Query3[tenant.ID, uuid.UUID, nostr.PubKey, movable](`
-SELECT ch.h, `+manages+` AS manages, d.version, e.created_at AS saved_at,
+SELECT ch.h, `+manages("d.owner")+` AS manages, d.version, e.created_at AS saved_at,
     (SELECT v.source FROM workflow.versions v WHERE v.definition = d.key AND v.version = d.version)
 FROM workflow.live_definitions d
 CROSS JOIN ingest.channels_by_id($1, d.channel_id) AS ch

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"uuid"
 
 	"github.com/jackc/pgx/v5"
@@ -33,16 +32,26 @@ type inChannelRow struct {
 	Version                nostr.ID
 	SecretHash, SigningKey []byte
 	OwnedByBot             bool
-	// Manages is true if the person can write in the channel as its owner or admin.
+	// Manages is true if the person may move or change the workflow.
 	Manages bool
+	// Author is the person who chose the workflow's servers. AuthorLeft is true if it may no longer pass messages on
+	// for them.
+	Author     []byte
+	AuthorLeft bool
+	Source     string
 }
 
 // sqlInChannel finds a workflow in channel @h, if @person can read that channel.
 var sqlInChannel = stmt.Query[inChannelArgs, inChannelRow](`
 SELECT d.key, d.channel_id, d.owner, d.version, d.secret_hash, d.signing_key,
     `+access.Bot("@community", "d.owner")+` AS owned_by_bot,
-    coalesce(workflow.channel_role(@community, d.channel_id, @person, true), '') IN ('owner', 'admin') AS manages
-FROM workflow.live_definitions d WHERE d.community_id = @community AND d.id = @id AND d.h = @h
+    workflow.manages(@community, d.channel_id, d.owner, @person) AS manages,
+    a.author, workflow.is_unattended(@community, d.channel_id, a.author) AS author_left,
+    (SELECT v.source FROM workflow.versions v WHERE v.definition = d.key AND v.version = d.version)
+FROM workflow.live_definitions d CROSS JOIN LATERAL (
+    SELECT coalesce(forwards_for, owner) AS author FROM workflow.definitions
+    WHERE key = d.key AND community_id = @community OFFSET 0) AS a
+WHERE d.community_id = @community AND d.id = @id AND d.h = @h
     AND workflow.channel_role(@community, d.channel_id, @person, false) IS NOT NULL
 ORDER BY d.owner <> @person, d.created_at LIMIT 1`, stmt.Uses("definitions_id"))
 
@@ -53,8 +62,8 @@ type giveToBotArgs struct {
 	Bot       nostr.PubKey
 	// Issuer is nil if the issuer of the workflow's secrets stays the same.
 	Issuer *nostr.PubKey
-	// ForwardsFor is the person who saves the workflow, or nil if it passes no messages on.
-	ForwardsFor *nostr.PubKey
+	// ForwardsFor is the person who chose the workflow's servers, or nil if it passes no messages on.
+	ForwardsFor []byte
 }
 
 // sqlGiveToBot expires the former owner's event. If that was the bot's, the new one replaces it anyway.
@@ -88,12 +97,18 @@ func forgetForwarder(ctx context.Context, tx *txn.Tx) error {
 	return tx.Run(ctx, "forget workflows' author", sqlForgetForwarder(tx.Community, tx.Actor))
 }
 
-// forwardsMessages reports whether d can send what people write in its channel to someone outside it. A command
-// does not count, because its sender addresses it to the workflow.
-func forwardsMessages(d *workflow.Definition) bool {
-	return d.On.IsEvent() && d.On != workflow.OnCommand && slices.ContainsFunc(d.Steps, func(s *workflow.Step) bool {
-		return s.Action == workflow.SendDM || s.Action == workflow.CallWebhook
-	})
+// forwardsMessages reports whether d can send what people write in its channel to a server. The relay cannot tell who
+// reads it there. The workflow service checks the recipient of each direct message itself.
+func forwardsMessages(d *workflow.Definition) bool { return d.On.IsEvent() && d.CallsWebhooks() }
+
+const authorLeftWarning = "the workflow stays stopped, because it sends this channel's messages to servers that were " +
+	"chosen by someone who can no longer read them; check those servers, and move it to the bot again"
+
+// makesAuthor reports whether the person who saves ev answers for the workflow's servers from now on. Neither a first
+// move nor a rotation of its secrets is a review of those.
+func (row inChannelRow) makesAuthor(ev *nostr.Event) bool {
+	onlyRotates := ev.Tags.Count("rotate-secrets") > 0 && (row.AuthorLeft || ev.Content == row.Source)
+	return row.OwnedByBot && !onlyRotates
 }
 
 // saveForOwner executes kind 30620, whether a person or a bot has signed it. A bot's token cannot publish that kind.
@@ -170,8 +185,16 @@ func (s save) giveToBot(ctx context.Context, tx *txn.Tx, row inChannelRow, by no
 	if hasNone || response["webhook_secret"] != nil {
 		args.Issuer = &by
 	}
-	if forwardsMessages(s.definition) {
-		args.ForwardsFor = &by
+	var warnings []string
+	switch {
+	case !forwardsMessages(s.definition):
+	case row.makesAuthor(tx.Event):
+		args.ForwardsFor = by[:]
+	default:
+		args.ForwardsFor = row.Author
+		if row.AuthorLeft {
+			warnings = append(warnings, authorLeftWarning)
+		}
 	}
 	if cleared {
 		if err := tx.Run(ctx, "take over workflow", sqlTakeOver(row.Key, tx.Actor)); err != nil {
@@ -191,7 +214,6 @@ func (s save) giveToBot(ctx context.Context, tx *txn.Tx, row inChannelRow, by no
 			"must be set again"
 	}
 	response["workflow_id"] = s.id.String()
-	var warnings []string
 	if cleared {
 		warnings = append(warnings, "its previous owner's unfinished runs will be canceled")
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
@@ -130,6 +131,8 @@ VALUES (@key, @version, @content, nullif(@made_by, '')) ON CONFLICT DO NOTHING`)
 type save struct {
 	id         uuid.UUID
 	definition *workflow.Definition
+	// keys is nil in an import, whose signing key nobody receives. Vault.Reseal encrypts that one.
+	keys *escrow.Keyring
 }
 
 var saveHandler = command.Handler[save]{
@@ -159,7 +162,7 @@ func parseSave(ve *policy.ValidatedEvent) (save, policy.Verdict) {
 	if err := definition.CheckChannel(h); err != nil {
 		return save{}, policy.Invalid(err.Error())
 	}
-	return save{id, definition}, policy.Verdict{}
+	return save{id: id, definition: definition}, policy.Verdict{}
 }
 
 func saveWorkflow(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, error) {
@@ -274,6 +277,9 @@ func (s save) store(ctx context.Context, tx *txn.Tx, ev *nostr.Event, key uuid.U
 		if err := tx.Run(ctx, "write journal", commitlog.Journal(tx.Community, act)); err != nil {
 			return err
 		}
+	}
+	if s.keys != nil && k.signingKey != nil && !isSealed(k.signingKey) {
+		k.signingKey = Secret{Workflow: key, Value: k.signingKey}.Seal(s.keys)
 	}
 	var nextFire *time.Time
 	if s.definition.Enabled && s.definition.Schedule != nil {

@@ -30,6 +30,8 @@ type visibleRow struct {
 	NeedsAdmin  bool
 	OwnerRole   string
 	BacklogFull bool
+	// StoredWeight is that of the owner's unfinished runs.
+	StoredWeight int64
 }
 
 // sqlVisible finds a workflow that user $3 can see, preferring the user's own.
@@ -37,15 +39,22 @@ var sqlVisible = stmt.Query3[tenant.ID, uuid.UUID, nostr.PubKey, visibleRow](`
 SELECT d.key, d.h, d.enabled AND NOT d.suspended AS enabled, d.needs_admin,
     CASE WHEN d.owner = $3 OR `+access.Bot("$1", "d.owner")+`
         AND workflow.channel_role($1, d.channel_id, $3, true) IN ('owner', 'admin')
-        THEN d.owner_role ELSE '' END AS owner_role, workflow.backlog_full(d.key) AS backlog_full
+        THEN d.owner_role ELSE '' END AS owner_role, workflow.backlog_full(d.key) AS backlog_full,
+    workflow.stored_weight($1, workflow.person($1, d.owner)) AS stored_weight
 FROM workflow.live_definitions d
 WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_id, $3, false) IS NOT NULL
 ORDER BY d.owner <> $3 LIMIT 1`, stmt.Uses("definitions_id"))
 
-var sqlInsertRun = stmt.Exec3[uuid.UUID, uuid.UUID, workflow.Trigger](`
-INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author, person)
-SELECT $1, community_id, key, version, $3, owner, workflow.person(community_id, owner)
-FROM workflow.definitions WHERE key = $2
+type insertRunArgs struct {
+	Run, Key uuid.UUID
+	Trigger  workflow.Trigger
+	Weight   int
+}
+
+var sqlInsertRun = stmt.Exec[insertRunArgs](`
+INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author, person, weight)
+SELECT @run, community_id, key, version, @trigger, owner, workflow.person(community_id, owner), @weight
+FROM workflow.definitions WHERE key = @key
 ON CONFLICT DO NOTHING`, stmt.CrossesCommunities("definitions"))
 
 // trigger is the payload of kind 46020.
@@ -101,10 +110,14 @@ func triggerWorkflow(ctx context.Context, tx *txn.Tx, t *trigger) (policy.Verdic
 		return policy.Restricted("workflow is disabled").WithCode(errcode.WorkflowDisabled), nil
 	case row.BacklogFull:
 		return policy.Verdict{Reason: fault.RateLimited, Message: "too many unfinished runs (maximum 10,000)"}, nil
+	case row.StoredWeight >= workflow.MaxStoredWeight:
+		return policy.Verdict{Reason: fault.RateLimited, Message: workflow.StorageFull}, nil
 	}
 	t.channel = row.H
-	return t.response(), tx.Run(ctx, "insert run", sqlInsertRun(t.run, row.Key, workflow.Trigger{
+	cause := workflow.Trigger{
 		Type: workflow.OnManual, Channel: row.H, Timestamp: tx.Now, Author: tx.Actor.String(), Inputs: t.inputs,
 		Origin: origin.Of(tx.Event, tx.Origin),
-	}))
+	}
+	args := insertRunArgs{Run: t.run, Key: row.Key, Trigger: cause, Weight: cause.Weight()}
+	return t.response(), tx.Run(ctx, "insert run", sqlInsertRun(args))
 }

@@ -4,22 +4,28 @@
 package workflows
 
 import (
+	"context"
 	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
 
 // rules serializes a community's workflow commands, which keeps its ID checks and quotas exact.
 var rules = policy.CommandRules{Scope: ":workflow", NeedsKey: true}
 
-// Register adds the workflow commands to r.
-func Register(r *command.Registry) {
+// Register adds the workflow commands to r. keys encrypts the signing keys that they create.
+func Register(r *command.Registry, keys *escrow.Keyring) {
 	saving := saveHandler
-	saving.Execute = saveForOwner
+	saving.Execute = func(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, error) {
+		s.keys = keys
+		return saveForOwner(ctx, tx, s)
+	}
 	r.Register(saving)
 	r.Register(triggerHandler)
 	r.Register(decideHandler(r, nostr.KindGrantApproval, api.StatusGranted, audit.ApprovalGranted))
