@@ -27,6 +27,10 @@ test("the sign-up screens are accessible @tour", async ({ owner, newPage }) => {
   const admin = await owner.addMember("Ada", "", "admin");
   await page.goto((await admin.post<{ url: string }>("/api/invites", {})).url);
   await check(page, "sign-in", "You're invited");
+  await button(page, "Join in the Buzz app").click();
+  await check(page, "handover", "Continue");
+  await button(page.getByRole("dialog"), "Close").click();
+  await expect(page.getByRole("dialog")).toBeHidden();
   await field(page, "Your name").fill("Sam");
   await page.keyboard.press("Enter");
   await expect(page.getByLabel("I accept"), "the terms are required").toBeFocused();
