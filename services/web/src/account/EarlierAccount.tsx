@@ -112,9 +112,7 @@ function SecondAccount() {
         onSubmit={() => startSignIn(true, { move: true })}
       >
         <Text>
-          {t(
-            "The other account is signed out everywhere. Your other devices then need a copy of this key.",
-          )}
+          {t("The other account is signed out everywhere. Your other devices then need a copy of this key.")}
         </Text>
         <Text>
           {t(

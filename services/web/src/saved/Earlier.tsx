@@ -12,7 +12,9 @@ async function fetchEarlierItems() {
   let after: string | undefined;
   do {
     const page = await api("GET /api/earlier-data", { query: { kind: Kind.Reminder, after } });
-    found.push(...page.items.map(({ event, text }) => ({ event, content: parseObject<Content>(text ?? "") })));
+    found.push(
+      ...page.items.map(({ event, text }) => ({ event, content: parseObject<Content>(text ?? "") })),
+    );
     after = page.next;
   } while (after);
   // The pages are oldest first, so the latest copy of an item counts.
@@ -32,9 +34,12 @@ export function EarlierItems() {
   return (
     <Group>
       <Text>
-        {t("{count, plural, one {Your earlier key has # saved message.} other {Your earlier key has # saved messages.}}", {
-          count: missing.length,
-        })}
+        {t(
+          "{count, plural, one {Your earlier key has # saved message.} other {Your earlier key has # saved messages.}}",
+          {
+            count: missing.length,
+          },
+        )}
       </Text>
       <ActionButton action={copy}>{t("Copy to this list")}</ActionButton>
     </Group>
