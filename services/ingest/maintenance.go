@@ -63,7 +63,10 @@ func (s *Service) jobs() []lifecycle.Job {
 		{Name: "relay-key", Local: true, Interval: 10 * time.Second, Step: lifecycle.WhileFull(channelPage, s.syncRelayKey)},
 		{Name: "escrow-secret", Local: true, Interval: time.Hour, Step: lifecycle.UntilEmpty(resealPage, s.accounts.Reseal)},
 		{Name: "name-skeletons", Interval: 24 * time.Hour, Step: lifecycle.Once(s.rehashNames)},
-		{Name: "workflow-secrets", Local: true, Interval: time.Minute, Step: lifecycle.WhileFull(resealPage, s.vault().Reseal)},
+		{
+			Name: "workflow-secrets", Local: true, Interval: time.Minute,
+			Step: lifecycle.WhileFull(resealPage, s.vault().Reseal),
+		},
 		{Name: "retention", Interval: time.Minute, Timeout: retention.Interval, Step: s.applyRetention},
 		{Name: "storage-quotas", Local: true, Interval: 5 * time.Second, Step: lifecycle.Paced(s.eventQuota.Step)},
 		{Name: "quota-usage", Local: true, Interval: time.Minute, Step: lifecycle.Once(s.headroom.Refresh)},

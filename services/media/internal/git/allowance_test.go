@@ -21,7 +21,8 @@ func (f *fixture) urlOf(r replica, name string) string {
 }
 
 func (f *fixture) checkUpload(name string, size int64) error {
-	return f.catalog.CheckBlob(f.Context(), catalog.User{Community: 1, PubKey: nostrtest.PubKey(name)}, blossom.Hash{}, size)
+	user := catalog.User{Community: 1, PubKey: nostrtest.PubKey(name)}
+	return f.catalog.CheckBlob(f.Context(), user, blossom.Hash{}, size)
 }
 
 func TestPush_CountsTowardThePushersAllowance(t *testing.T) {
