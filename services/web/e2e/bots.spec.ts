@@ -73,5 +73,5 @@ test("an admin creates a bot, and moves a webhook and a workflow to it", async (
 
   await owner.callWebhook(`${baseUrl}chat.postMessage`, { token, channel: "#deploys", text: "@nobody" });
   await openAdmin(page, "Bots");
-  await expect(section).toContainText(/#deploys.*Last problem.*@nobody/);
+  await expect(section).toContainText(/#deploys.*Last problem.*@nobody.*Nightly build/);
 });

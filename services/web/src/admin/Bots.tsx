@@ -11,6 +11,7 @@ import { Heading, Page } from "../ui/layout";
 import { Outdated } from "../ui/Outdated";
 import { Name } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
+import { BotWebhooks } from "./Webhooks";
 
 const refresh = () => reload("GET /api/bots");
 
@@ -81,6 +82,7 @@ function BotSection({ bot }: { bot: Bot }) {
         {describeChannels(bot)}
       </Text>
       {bot.tokens.length > 0 && <Tokens bot={bot} />}
+      <BotWebhooks bot={bot.pubkey} />
     </Stack>
   );
 }

@@ -1,6 +1,7 @@
 import { Button, Text } from "@mantine/core";
 import { WebhookIcon } from "lucide-react";
 import { useState } from "react";
+import useSWR from "swr";
 import { t, tContext } from "../i18n";
 import { api, reload, useApi } from "../relay/http";
 import type { Webhook } from "../relay/schema";
@@ -45,6 +46,18 @@ function WebhookPage({ after }: { after?: string }) {
       </Async>
     </>
   );
+}
+
+async function loadAll(after?: string): Promise<Webhook[]> {
+  const { webhooks, next } = await api("GET /api/webhooks", { query: { after } });
+  return next ? [...webhooks, ...(await loadAll(next))] : webhooks;
+}
+
+/** Lists the webhooks that post as a bot, if it has any. */
+export function BotWebhooks({ bot }: { bot: string }) {
+  const { data = [] } = useSWR(["GET /api/webhooks", "all"], () => loadAll());
+  const own = data.filter(({ creator }) => creator === bot);
+  return own.length > 0 && <WebhookTable webhooks={own} />;
 }
 
 /** A hidden webhook has no name, so it goes by the ID that notices and the offboarding preview show. */
