@@ -45,6 +45,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/huddle"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/later"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/presence"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/reads"
@@ -143,6 +144,7 @@ type Service struct {
 	agents       *agents.Server
 	bots         *bots.Server
 	huddles      *huddle.Server
+	later        *later.Store
 	communities  *communities.Store
 	relayKeys    *relaykey.Store
 	repos        *repos.Store

@@ -88,6 +88,7 @@ func (s *Service) jobs() []lifecycle.Job {
 			Name: "reminders", Interval: time.Second,
 			Step: lifecycle.WhileFull(reminderPage, s.publishReminders),
 		},
+		{Name: "scheduled-messages", Interval: time.Second, Step: lifecycle.WhileFull(reminderPage, s.later.Release)},
 		{Name: "agent-turns", Interval: 5 * time.Second, Wake: s.agents.Due.Fired, Step: s.agents.Work},
 		{Name: "agent-claims", Local: true, Interval: time.Second, Step: lifecycle.Once(s.agents.WakeClaims)},
 		{Name: "integrations", Interval: time.Minute, Step: lifecycle.Sequence(

@@ -26,6 +26,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/huddle"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/later"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/reads"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/account"
@@ -70,6 +71,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 		DB: s.store, Now: s.now, MaxBytes: s.maxEventBytes, Submit: s.submit, Observe: s.metrics.recordVerdict,
 		Limits: policy.Limits{Content: s.cfg.MaxContentSize, Skew: s.cfg.MaxClockSkew, Commands: commands},
 	}
+	s.later = &later.Store{Signer: s.signer}
 	s.agents = agents.New(agents.Config{
 		DB: s.store, Credentials: s.credentials, Keys: s.accounts, MaxAgents: s.cfg.AgentsPerOwner,
 		Signer: s.signer, Draining: s.draining,
@@ -124,6 +126,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.accounts.Register(commands)
 	groups.Register(commands)
 	reads.Register(commands)
+	s.later.Register(commands)
 	names.Register(commands)
 	s.repos.Register(commands)
 	workflows.Register(commands, s.keyring)

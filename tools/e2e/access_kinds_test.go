@@ -129,6 +129,8 @@ var specialKinds = map[nostr.Kind]func(mx *accessMatrix) scopedEvent{
 		ev, _ := mx.command(nostr.KindHideConversation, nostrtest.Channel(mx.conversation))
 		return scopedEvent{Event: ev}
 	},
+	nostr.KindSendLater:       (*accessMatrix).pendingSend,
+	nostr.KindSendLaterStatus: (*accessMatrix).failSend,
 	nostr.KindTriggerWorkflow: (*accessMatrix).triggerWorkflow,
 	nostr.KindGrantApproval:   func(mx *accessMatrix) scopedEvent { return mx.decide(nostr.KindGrantApproval) },
 	nostr.KindDenyApproval:    func(mx *accessMatrix) scopedEvent { return mx.decide(nostr.KindDenyApproval) },
@@ -188,7 +190,7 @@ func (mx *accessMatrix) send(k nostr.Kind, channel string, opts ...nostrtest.Opt
 
 // unsupportedKinds are in the registry but not accepted by the relay.
 var unsupportedKinds = append(kind.List(func(r kind.Rules) bool { return r.Sender == kind.Unsupported }),
-	nostr.KindPushLease, nostr.KindSendLater, nostr.KindSendLaterStatus)
+	nostr.KindPushLease)
 
 func (mx *accessMatrix) publishAll() {
 	mx.Helper()

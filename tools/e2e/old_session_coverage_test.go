@@ -43,6 +43,7 @@ var needsNoRole = map[string][]string{
 		"PUT /media/upload", "PUT /mirror", "PUT /report",
 	},
 	"it changes only what belongs to the caller": {
+		"30360",
 		"9022", "28936", "30350", "41012", "46020", "DELETE /{blob}", "POST /api/read", "DELETE /api/account",
 		"DELETE /api/session", "POST /api/key/attest", "POST /api/key/export", "POST /api/consents",
 		"PUT /api/logins/{code}", "DELETE /api/logins/{code}", "POST /api/notifications/preferences",
@@ -60,7 +61,7 @@ var needsNoRole = map[string][]string{
 	},
 	"the kind is reserved, and always rejected": {
 		"9003", "9004", "9006", "9011", "9012", "9013", "9014", "9015", "9016", "9017", "9018", "9019", "9020",
-		"30360", "40010", "40011",
+		"40010", "40011",
 	},
 }
 

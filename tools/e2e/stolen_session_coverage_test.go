@@ -47,6 +47,7 @@ var notAttacks = map[string][]string{
 		"POST /api/sign-in/logout", "POST /api/tokens", "DELETE /api/tokens/{id}", "DELETE /api/tokens",
 	},
 	"it changes only the caller's own state": {
+		"30360",
 		"9022", "30350", "30620", "41012", "POST /api/notifications/preferences", "POST /api/notifications/devices",
 		"DELETE /api/notifications/devices/{id}", "PUT /api/notifications/email",
 		"POST /api/notifications/email/verify", "DELETE /api/notifications/email", "POST /api/notifications/activity",
@@ -68,7 +69,7 @@ var notAttacks = map[string][]string{
 	},
 	"the kind is reserved, and always rejected": {
 		"9003", "9004", "9006", "9011", "9012", "9013", "9014", "9015", "9016", "9017", "9018", "9019", "9020",
-		"30360", "40010", "40011",
+		"40010", "40011",
 	},
 	"it only calls the other routes": {
 		"POST /mcp",

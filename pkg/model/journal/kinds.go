@@ -46,6 +46,9 @@ var (
 	Start = define("start", "", `false`)
 	// Hold has no target. It is the start of a legal hold, which a restore resumes without asking.
 	Hold = define("hold", "", inForce+`true`)
+	// ChangeSend has no target. It is the latest change or end of any scheduled message. If a database has lost it, a
+	// restore stops the community's scheduled messages without asking.
+	ChangeSend = define("change-send", "", `false`)
 	// Reopen has no target, and is never recorded. It ends a replay by unarchiving the community.
 	Reopen = define("reopen", "", `false`)
 
@@ -80,7 +83,7 @@ var (
 	// Lower is like Demote in a channel.
 	Lower = define("lower", "demote TARGET to VALUE in the channel SCOPE",
 		inForce+`EXISTS (SELECT FROM ingest.channel_members`+ofKey+` AND channel_id = `+scopeID+outranks+`)`)
-	Confine = define("confine", "make the channel TARGET SCOPE", inForce+`EXISTS (`+targetRow+` AND CASE a.scope
+	Confine = define("confine", "mark the channel TARGET as SCOPE", inForce+`EXISTS (`+targetRow+` AND CASE a.scope
     WHEN 'private' THEN visibility = 'open' WHEN 'archived' THEN archived_at IS NULL
     ELSE to_jsonb(ch) -> a.scope = 'false' END)`)
 	DeleteChannel = define("delete-channel", "delete the channel TARGET", inForce+`EXISTS (`+targetRow+`)`)

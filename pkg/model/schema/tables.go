@@ -140,6 +140,7 @@ var tables = []Table{
 	{Name: "ingest.replies", NoFence: underLock},
 	{Name: "ingest.reply_counts", NoFence: underLock},
 	{Name: "ingest.reminders", NoFence: underLock},
+	{Name: "ingest.scheduled_sends", NoFence: underLock, Session: []string{"release_at"}},
 	{Name: "ingest.commands", NoFence: underLock},
 	{Name: "ingest.attachments", NoFence: underLock},
 	{Name: "ingest.channel_files", NoFence: underLock},

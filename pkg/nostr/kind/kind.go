@@ -276,7 +276,7 @@ func withDefaults(table []Info) []Info {
 		if r.Class != Unstored {
 			r.Class = classOf(r.First)
 		}
-		r.Audited = isAudited(r.Rules)
+		r.Audited = isAudited(r.Rules) && r.Source != "NIP-SL" // it hides even that a message waits
 		r.MaxAge = maxAge(r.Rules)
 		r.Known = true
 	}

@@ -48,6 +48,8 @@ WHERE (j.act ->> 'at')::bigint < (excluded.act ->> 'at')::bigint`
 
 	sqlResumeHold = `UPDATE ingest.communities SET legal_hold = true, hold_changed_at = now() WHERE id = $1`
 
+	sqlStopSends = `UPDATE ingest.scheduled_sends SET release_at = 0 WHERE community_id = $1`
+
 	sqlQueueReplay = `INSERT INTO ingest.replays VALUES ($1, $2, $3)`
 
 	// A community that was archived already stays so.
@@ -350,6 +352,9 @@ func (r *Relay) queueReplays(ctx context.Context, tx pgx.Tx, p *Replay, all []*l
 		}
 		b.Queue(sqlLockForReplay, id)
 		for _, a := range lost.acts {
+			if a.Kind == journal.ChangeSend { // a message that looks pending may have been canceled or sent
+				b.Queue(sqlStopSends, id)
+			}
 			if !slices.ContainsFunc(lost.changes, func(c Change) bool { return c.Held && c.Act == a }) {
 				b.Queue(sqlRememberAct, id, a.Subject(), a)
 			}

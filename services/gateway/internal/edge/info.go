@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/retention"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/nipsl"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/rpc/nostrpb"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
@@ -48,18 +49,19 @@ type Info struct {
 
 // document is the NIP-11 relay information document.
 type document struct {
-	Name          string          `json:"name"`
-	Description   string          `json:"description"`
-	Icon          string          `json:"icon,omitempty"`
-	PubKey        string          `json:"pubkey,omitempty"`
-	Self          string          `json:"self,omitempty"`
-	SupportedNIPs []int           `json:"supported_nips"`
-	Extensions    []string        `json:"supported_extensions"`
-	Software      string          `json:"software"`
-	Version       string          `json:"version"`
-	Limitation    limitation      `json:"limitation"`
-	Retention     []retentionRule `json:"retention,omitempty"`
-	Snapshot      snapshotInfo    `json:"read_state_snapshot"`
+	Name          string            `json:"name"`
+	Description   string            `json:"description"`
+	Icon          string            `json:"icon,omitempty"`
+	PubKey        string            `json:"pubkey,omitempty"`
+	Self          string            `json:"self,omitempty"`
+	SupportedNIPs []int             `json:"supported_nips"`
+	Extensions    []string          `json:"supported_extensions"`
+	Software      string            `json:"software"`
+	Version       string            `json:"version"`
+	Limitation    limitation        `json:"limitation"`
+	Retention     []retentionRule   `json:"retention,omitempty"`
+	SendLater     *nipsl.Descriptor `json:"send_later,omitempty"`
+	Snapshot      snapshotInfo      `json:"read_state_snapshot"`
 }
 
 // snapshotInfo advertises the filter field read_state_snapshot (NIP-RS).
@@ -115,6 +117,11 @@ func (i *Info) render(c *Community) ([]byte, error) {
 	if i.Self != "" { // the cursor key is derived from the relay key
 		extensions = append(extensions, wire.ResumeExtension)
 	}
+	var sendLater *nipsl.Descriptor
+	if i.Self != "" && i.MaxLimit >= 2*nipsl.MaxPending { // one request must return all of an author's instructions
+		extensions = append(extensions, nipsl.Extension)
+		sendLater = nipsl.Describe(i.Wire.Content)
+	}
 	var rules []retentionRule
 	if c.RetentionDays != retention.Forever {
 		rules = []retentionRule{{Kinds: retention.KeptRanges()}, {Time: new(c.RetentionDays * retention.Day)}}
@@ -130,6 +137,7 @@ func (i *Info) render(c *Community) ([]byte, error) {
 		Software:      i.Software,
 		Version:       i.Version,
 		Retention:     rules,
+		SendLater:     sendLater,
 		Snapshot: snapshotInfo{
 			Version: 1, Community: c.UUID, MaxEvents: query.MaxSnapshotEvents, MaxBytes: query.MaxSnapshotBytes,
 		},

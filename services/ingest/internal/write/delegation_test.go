@@ -61,6 +61,7 @@ var inertColumns = map[string][]string{
 		"workflow.digest_items pubkey message",
 	},
 	"describes or depends on something in the list": {
+		"ingest.scheduled_sends d",
 		"ingest.agents pubkey", "ingest.device_logins recipient", "ingest.hosted_agents pubkey",
 		"ingest.turns agent prompt thread chain callers reply person", "ingest.turn_approvals ref agent prompt id",
 		"workflow.definitions version", "workflow.versions version", "workflow.webhooks last_delivery",

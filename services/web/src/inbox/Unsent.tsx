@@ -58,7 +58,7 @@ function UnsentCard({ entry }: { entry: Entry }) {
   );
 }
 
-function Destination({ message }: { message: Event }) {
+export function Destination({ message }: { message: Event }) {
   const channel = useChannel(tagValue(message, "h"));
   const thread = threadRoot(message);
   const name = useChannelLabel(tagValue(message, "h"));

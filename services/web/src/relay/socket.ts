@@ -96,13 +96,24 @@ export function connect() {
   connection.start();
 }
 
+/** Joins the filters for live events that differ only in their kinds, because a subscription can have only ten. */
+function joinKinds(filters: Filter[]): Filter[] {
+  const joined = new Map<string | Filter, Filter>();
+  for (const filter of filters) {
+    const key = filter.limit === 0 && filter.kinds ? JSON.stringify({ ...filter, kinds: [] }) : filter;
+    const earlier = joined.get(key)?.kinds;
+    joined.set(key, earlier ? { ...filter, kinds: [...earlier, ...(filter.kinds ?? [])] } : filter);
+  }
+  return [...joined.values()];
+}
+
 /** Like subscribe, for as long as the page is open. Calls in one task share a subscription on the relay. */
 export const subscribeForever = batch((parts: Subscription[]) => {
   const each = (name: "onGap" | "onStart" | "onCaughtUp" | "onRevoked") => () => {
     for (const part of parts) part[name]?.();
   };
   subscribe({
-    filters: parts.flatMap(({ filters }) => filters),
+    filters: joinKinds(parts.flatMap(({ filters }) => filters)),
     initial: parts.flatMap(({ initial = [] }) => initial),
     onEvent: (event) => {
       for (const part of parts) if (matchFilters(part.filters, event)) part.onEvent(event);

@@ -38,9 +38,10 @@ export function TimeField({ label, choices }: { label: string; choices: Choices 
   );
 }
 
-/** Returns the value of a TimeField in Unix seconds, or 0. It throws unless that is within the next year. */
-export function readTime(field: Fields): number {
+/** Returns the value of a TimeField in Unix seconds, or 0. It throws unless that is within maxDays. */
+export function readTime(field: Fields, maxDays = 365): number {
   const time = field("date") ? Math.floor(Date.parse(field("date")) / 1000) : Number(field("time"));
-  if (time === 0 || (time > now() && time < now() + 365 * 86_400)) return time;
-  throw new Error(t("Choose a time within the next year."));
+  if (time === 0 || (time > now() && time < now() + maxDays * 86_400)) return time;
+  if (maxDays === 365) throw new Error(t("Choose a time within the next year."));
+  throw new Error(t("Choose a time within the next {count, number} days.", { count: maxDays }));
 }

@@ -20,6 +20,7 @@ import { Link, useLocation } from "wouter";
 import { useOpenReportCount } from "../admin/openReports";
 import { t, tContext } from "../i18n";
 import { script } from "../relay/scripts";
+import { ScheduledItem } from "../saved/scheduledNotices";
 import { useAttentionCount } from "../state/attention";
 import { useChannels } from "../state/channels";
 import { useDraftCount } from "../state/drafts";
@@ -90,6 +91,7 @@ export function Destinations() {
           <NavBadge count={due} label={tContext("after a number", "due")} />
         </NavItem>
       )}
+      <ScheduledItem />
       {isAdmin && <OpenReports />}
     </div>
   );

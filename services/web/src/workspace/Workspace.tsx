@@ -31,6 +31,7 @@ import { dropSession, me, onNewSession, relaySigns, useSession } from "../relay/
 import { connect, onOnline, useConnection } from "../relay/socket";
 import { announceReminder } from "../saved";
 import { Saved } from "../saved/Saved";
+import { announceFailure } from "../saved/scheduledNotices";
 import { type Channel, isUnavailable, onChannels, syncChannels, useChannels } from "../state/channels";
 import { useCommunityName, useIsUnnamed } from "../state/community";
 import { syncDrafts } from "../state/drafts";
@@ -44,6 +45,7 @@ import { keepFresh } from "../state/refresh";
 import { syncSaved } from "../state/saved";
 import { eraseChannelIds } from "../state/savedChannels";
 import { eraseProfiles } from "../state/savedProfiles";
+import { syncScheduled } from "../state/scheduled";
 import { syncUnread, watchAhead, watchJoined } from "../state/unread";
 import { CopyField } from "../ui/actions";
 import { Boundary } from "../ui/Boundary";
@@ -65,6 +67,7 @@ import { noteVisit, useCurrentChannelId, useSetup } from "./sidebar";
 import { watchForUpdates } from "./updates";
 
 const Admin = lazy(() => import("../admin/Admin"));
+const Scheduled = lazy(() => import("../saved/Scheduled"));
 const Agents = lazy(() => import("../agents/Agents"));
 const Repositories = lazy(() => import("../repositories/Repositories"));
 const Sessions = lazy(() => import("../account/Sessions"));
@@ -82,6 +85,7 @@ function start(relayKey: string) {
   syncUnread(queueAlert);
   syncHidden();
   syncSaved(announceReminder);
+  syncScheduled(relayKey, announceFailure);
   syncOutbox();
   syncDrafts();
   keepFresh();
@@ -166,6 +170,7 @@ function Screens({ channels }: { channels: Channel[] }) {
         </Route>
         <Route path="/m/:id">{({ id }) => <Permalink id={id} />}</Route>
         <Route path="/saved" component={Saved} />
+        <Route path="/scheduled" component={Scheduled} />
         <Route path="/emoji" component={Emoji} />
         <Route path="/canvas/:id">{({ id }) => <Canvas key={id} id={id} />}</Route>
         <Route path={/^\/repositories(?:\/|$)/} component={Repositories} />

@@ -48,7 +48,7 @@ func TestRestore_KeepsClosedWhatWasClosedSinceTheBackup(t *testing.T) {
 	next := s.lose()
 	out := next.refusesRestore(JournalFlags{}, "--journal=apply")
 	for _, change := range []string{
-		"set access to closed", "make the channel lobby private", "delete the workflow " + saved[0].DTag(),
+		"set access to closed", "mark the channel lobby as private", "delete the workflow " + saved[0].DTag(),
 		"delete the repository site", "demote " + hexKey("alice") + " to member",
 	} {
 		require.Contains(t, out, change)

@@ -3,6 +3,7 @@
 package entrust
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -84,7 +85,7 @@ func (s *Server) SignEvent(ctx context.Context, req *ingestv1.SignEventRequest) 
 	if d.key != nil && d.request == nil {
 		// The gateway submits it like a signed event, which keeps it in order with the connection's others.
 		d.markAssistant()
-		if err := ev.Sign(d.key); err != nil {
+		if err := cmp.Or(d.signScheduled(), ev.Sign(d.key)); err != nil {
 			return nil, txn.RPCError(err, "sign the event")
 		}
 		return &ingestv1.SignEventResponse{Event: ev.AppendJSON(nil), Id: ev.ID[:]}, nil

@@ -66,6 +66,8 @@ const (
 	// Nothing that t has made remains. Deleting any other session would suspend its delegations.
 	isLeaf = `NOT EXISTS (SELECT FROM ingest.delegations d
     WHERE d.community_id = t.community_id AND d.person = t.issuer AND d.made_by = t.id OFFSET 0)
+    AND NOT EXISTS (SELECT FROM ingest.scheduled_sends m
+        WHERE m.community_id = t.community_id AND m.pubkey = t.issuer AND m.made_by = t.id OFFSET 0)
     AND NOT EXISTS (SELECT FROM workflow.versions v WHERE v.made_by = t.id OFFSET 0)
     AND NOT EXISTS (SELECT FROM workflow.secrets s WHERE s.made_by = t.id OFFSET 0)
     AND ` + issuedForNoBot
@@ -102,7 +104,7 @@ RETURNING ` + columns)
 var sqlDeleteUnusable = stmt.Exec2[tenant.ID, nostr.PubKey](`
 DELETE FROM ingest.credentials t WHERE t.community_id = $1 AND t.issuer = $2 AND NOT `+IsUsable+` AND `+isLeaf+`
     AND (t.expires_at > now() OR t.expires_at <= (SELECT public.confirmed_now()))`,
-	usesDelegations, usesBotSecrets, stmt.Uses("versions_maker", "secrets_maker"),
+	usesDelegations, usesBotSecrets, stmt.Uses("versions_maker", "secrets_maker", "scheduled_sends_pkey"),
 	stmt.WallClock("also requires the confirmed time"))
 
 // sqlRedate gives the credentials that were created after $1 the lifetime that they would have had from $2.
@@ -159,7 +161,7 @@ DELETE FROM ingest.credentials WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.credentials t
     WHERE public.by_deadline(expires_at) AND expires_at < $1 AND `+isLeaf+` ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED))`,
-	stmt.Uses("credentials_expiry"), usesDelegations, usesBotSecrets, stmt.Uses("versions_maker", "secrets_maker"),
+	stmt.Uses("credentials_expiry"), usesDelegations, usesBotSecrets, stmt.Uses("versions_maker", "secrets_maker", "scheduled_sends_pkey"),
 	stmt.CrossesCommunities("credentials"))
 
 var (

@@ -49,7 +49,7 @@ const hasRevokedOrigin = `(split_part(origin, ':', 2) IN (SELECT id FROM revoked
         AND split_part(origin, ' ', 1) LIKE 'session:%:' || encode(@issuer, 'hex'))`
 
 // sqlRevoke revokes the credentials that a Selection describes and their descendants. It stops the turns that they
-// prompted, and lets the approvals expire that such turns have left behind.
+// prompted and the messages that they scheduled, and lets the approvals expire that such turns have left behind.
 var sqlRevoke = stmt.Query[revokeArgs, revokedRow](`
 WITH RECURSIVE own AS MATERIALIZED (
     SELECT id, kind, agents, parent, sid FROM ingest.credentials
@@ -70,13 +70,18 @@ WITH RECURSIVE own AS MATERIALIZED (
 ), stopped AS (
     UPDATE ingest.turns SET state = 'ending', notice = 'stopped', template = ''
     WHERE asker = @issuer AND community_id = @community AND state = 'open' AND `+hasRevokedOrigin+`
+), unscheduled AS (
+    UPDATE ingest.scheduled_sends SET release_at = 0, stopped_by = 'revoked'
+    WHERE community_id = @community AND pubkey = @issuer AND NOT @by_provider
+        AND array_position(ARRAY(SELECT id FROM revoked), made_by) > 0
 ), withdrawn AS (
     UPDATE ingest.turn_approvals a SET detached = false
     WHERE a.community_id = @community AND a.status = 'pending' AND a.detached AND EXISTS (
         SELECT FROM ingest.turns_by_key(@community, a.agent, a.prompt) WHERE asker = @issuer AND `+hasRevokedOrigin+`)
 )
 SELECT id, kind, agents FROM revoked`,
-	stmt.Uses("credentials_issuer", "turns_asker", "definitions_maker", "turn_approvals_pending"))
+	stmt.Uses("credentials_issuer", "turns_asker", "definitions_maker", "turn_approvals_pending",
+		"scheduled_sends_pkey"))
 
 // Selection narrows the credentials that Revoke ends. The zero value selects all.
 type Selection struct {

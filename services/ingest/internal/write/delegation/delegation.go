@@ -69,6 +69,7 @@ var kinds = []Kind{
 		Name: "webhooks", revoke: SuspendWebhooks,
 		Columns: []string{"workflow.webhooks.creator", "workflow.webhooks.secret_hash"},
 	},
+	{Name: "scheduled messages", revoke: sqlStopSends, Columns: []string{"ingest.scheduled_sends.pubkey"}},
 	{Name: "push devices", revoke: sqlDeleteDevices, Columns: []string{"workflow.devices.pubkey"}},
 	{Name: "email addresses", revoke: sqlSuspendEmail, Columns: []string{"workflow.email_addresses.pubkey"}},
 }
@@ -124,6 +125,13 @@ UPDATE workflow.webhooks SET made_by = `+noSession+`
 WHERE community_id = $1 AND public.whole_community(community_id) AND creator = ANY ($2::bytea[])`,
 	stmt.ScansCommunity("webhooks"))
 
+// sqlStopSends also stops those of the keys' agents. Package later then tells the authors.
+var sqlStopSends = stmt.Exec2[tenant.ID, [][]byte](`
+UPDATE ingest.scheduled_sends SET release_at = 0, stopped_by = 'not_permitted'
+WHERE community_id = $1 AND pubkey = ANY ($2::bytea[] || ARRAY(
+    SELECT pubkey FROM ingest.agents WHERE owner = ANY ($2::bytea[]) AND community_id = $1))`,
+	stmt.Uses("scheduled_sends_pkey", "agents_owner"))
+
 var sqlDeleteDevices = stmt.Exec2[tenant.ID, [][]byte](`
 DELETE FROM workflow.devices WHERE pubkey = ANY ($2::bytea[]) AND community_id = $1`, stmt.Uses("devices_user"))
 
@@ -160,10 +168,13 @@ func Revoke(ctx context.Context, tx *txn.Tx, keys ...nostr.PubKey) error {
 }
 
 // Interrupt ends what a key has begun and what cannot wait for its return: the devices that it has approved and that
-// have not signed in yet, and its prompts. It requires the community lock.
+// have not signed in yet, its scheduled messages and its prompts. It requires the community lock.
 func Interrupt(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 	keys := [][]byte{key[:]}
 	if err := tx.Run(ctx, "end device logins", sqlDeleteDeviceLogins(tx.Community, keys)); err != nil {
+		return err
+	}
+	if err := tx.Run(ctx, "stop scheduled messages", sqlStopSends(tx.Community, keys)); err != nil {
 		return err
 	}
 	return tx.Run(ctx, "stop prompts", sqlStopTurns(tx.Community, keys))

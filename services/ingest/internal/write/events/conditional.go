@@ -12,9 +12,9 @@ import (
 )
 
 // CommitWith stores one event, and fn's changes, in one transaction. fn runs under the community lock once
-// the event is accepted, and can be called again after a conflict. It can emit only regular events that are no
-// replies. Nothing is stored unless the verdict is accepted and the error is nil. The event must not be a deletion
-// or a vanish request.
+// the event is accepted, and can be called again after a conflict. It can emit only events that replace nothing
+// and are no replies. Nothing is stored unless the verdict is accepted and the error is nil. The event must not be a
+// deletion or a vanish request.
 func (s *Store) CommitWith(
 	ctx context.Context, ve *policy.ValidatedEvent, fn func(*txn.Tx, policy.Verdict) error,
 ) (policy.Verdict, error) {
@@ -53,4 +53,4 @@ func (s *Store) CommitWith(
 	return t.result(1).Verdicts[0], nil
 }
 
-func needsReservation(d txn.Draft) bool { return !d.Kind.IsRegular() || !d.Thread.IsZero() }
+func needsReservation(d txn.Draft) bool { return !d.Kind.IsRegular() && !d.Once || !d.Thread.IsZero() }

@@ -83,6 +83,7 @@ func (t *transaction) sign(ctx context.Context, tx *txn.Tx, traceparent string, 
 			return err
 		}
 		e.Raw = e.Event.AppendJSON(nil)
+		e.ExpiresAt, _ = e.Event.Expiration()
 		if v := policy.AuthorizeEmitted(tx.CommunityState(), tx.Origin, len(e.Raw)); !v.Accepted() {
 			return &txn.RejectedError{Verdict: v}
 		}

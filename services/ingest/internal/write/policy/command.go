@@ -1,11 +1,13 @@
 package policy
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/nipsl"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 )
 
@@ -33,6 +35,8 @@ type CommandRules struct {
 	// EmitBytes is the space reserved in the batch for the events that the command emits, including
 	// EnvelopeOverhead for each. A command that exceeds it is rejected.
 	EmitBytes int
+	// Stale replaces StaleCommand, if the command's protocol has its own text.
+	Stale Verdict
 }
 
 // CommandParser parses commands. *command.Registry implements it.
@@ -98,6 +102,9 @@ func (ve *ValidatedEvent) parseCommand(commands CommandParser, now time.Time) (v
 	if v.Accepted() {
 		v = checkCommandTags(ve.Event)
 	}
+	if ve.Event.Kind == nostr.KindSendLater && ve.Event.Content == "" { // a cancellation cannot have the tag
+		ve.ExpiresAt = ve.Event.CreatedAt + nipsl.StatusRetention
+	}
 	return v
 }
 
@@ -126,7 +133,7 @@ func authorizeCommand(ve *ValidatedEvent, st *State, community Community) Verdic
 		return v
 	}
 	if st.Superseded[ve.Key()] {
-		return StaleCommand
+		return cmp.Or(ve.Command.Stale, StaleCommand)
 	}
 	return Verdict{}
 }

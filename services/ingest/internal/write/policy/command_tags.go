@@ -51,6 +51,7 @@ var commandTags = map[nostr.Kind]string{
 	nostr.KindOpenConversation:         "p d private history",
 	nostr.KindAddToConversation:        "h p d private history",
 	nostr.KindHideConversation:         "h",
+	nostr.KindSendLater:                "d generation not_before",
 	nostr.KindTriggerWorkflow:          "h d",
 	nostr.KindGrantApproval:            "h d",
 	nostr.KindDenyApproval:             "h d",

@@ -38,9 +38,10 @@ type Signer struct {
 // Write is an event to publish for someone else.
 type Write struct {
 	Community tenant.ID
-	// Event gets its author, ID and signature from Key.
-	Event *nostr.Event
-	Key   *nostr.SecretKey
+	// Event gets its author, ID and signature from Key, unless Signed says that it has a verified signature.
+	Event  *nostr.Event
+	Key    *nostr.SecretKey
+	Signed bool
 	// Origin says who caused the event.
 	Origin origin.Origin
 	// AsRelay is set if Key is the relay's. The permissions of OnBehalfOf then apply, unless that is zero.
@@ -86,11 +87,14 @@ func (s *Signer) Publish(ctx context.Context, w Write) (string, error) {
 
 // Prepare is Publish without the commit, for a caller that queues several events in order.
 func (s *Signer) Prepare(w Write) (*policy.ValidatedEvent, policy.Verdict) {
-	if w.Key == nil {
+	switch {
+	case w.Signed:
+	case w.Key == nil:
 		return nil, policy.NoKey
-	}
-	if err := w.Event.Sign(w.Key); err != nil {
-		return nil, policy.Invalid(err.Error())
+	default:
+		if err := w.Event.Sign(w.Key); err != nil {
+			return nil, policy.Invalid(err.Error())
+		}
 	}
 	raw := w.Event.AppendJSON(nil)
 	if _, err := wire.DecodeEvent(raw, wire.DefaultLimits()); err != nil { // clients must be able to read it

@@ -3,7 +3,7 @@ import { SendHorizontal } from "lucide-react";
 import { type KeyboardEvent, useRef, useState } from "react";
 import { t, tContext } from "../../i18n";
 import { Kind } from "../../relay/events";
-import { withAttachmentLinks } from "../../relay/media";
+import { imetaTag, withAttachmentLinks } from "../../relay/media";
 import { isOnline, publish } from "../../relay/socket";
 import { useSources } from "../../state/cards";
 import { type Channel, ensureJoined } from "../../state/channels";
@@ -24,6 +24,7 @@ import { maxTitleLength, withTitle } from "../content/ForumPost";
 import { chatSyntaxTag } from "../content/RichText";
 import { withoutEmptyItem } from "./listItems";
 import { editLastMessage } from "./MessageEditor";
+import { SendLaterButton } from "./SendLaterButton";
 import { hasKeyboard, maxTextLength, TextEditor } from "./TextEditor";
 import { useCommands } from "./useCommands";
 import { useUploads } from "./useUploads";
@@ -64,16 +65,17 @@ export function Composer({ channel, thread }: ComposerProps) {
   const sources = useSources(cards);
   if (canSend && unwarned.length > 0) setUnwarned([]);
 
+  const tags = [
+    ...threadTags,
+    ...quoteTags(draft.quote),
+    ...(broadcast ? [["broadcast", "1"]] : []),
+    chatSyntaxTag,
+  ];
+
   const send = () => {
     if (!canSend) return;
     if (isPost && !draft.title.trim()) return showError(t("Give your post a title."));
     if (content.length > maxTextLength) return showError(t("This message is too long. Attach it as a file."));
-    const tags = [
-      ...threadTags,
-      ...quoteTags(draft.quote),
-      ...(broadcast ? [["broadcast", "1"]] : []),
-      chatSyntaxTag,
-    ];
     ensureJoined(channel).catch(console.warn); // most open channels also accept non-members' messages
     try {
       sendMessage({ channel: channel.id, kind, text, tags, files: draft.files, draftId }, mentions.finish());
@@ -84,6 +86,27 @@ export function Composer({ channel, thread }: ComposerProps) {
     setUnwarned(cards.filter((_, index) => !sources[index]));
     setBroadcast(false);
     typingSentAt.current = 0;
+  };
+
+  const writeForLater = () => {
+    if (uploads.busy) return showError(t("Wait until the files have been uploaded."));
+    if (content.length > maxTextLength) return showError(t("This message is too long. Attach it as a file."));
+    return {
+      tags: [["h", channel.id], ...tags, ...draft.files.map(imetaTag)],
+      content,
+      mentions: {
+        text,
+        picked: draft.picked,
+        channel: channel.id,
+        isDirect: channel.type === "direct",
+        syntax: "chat" as const,
+      },
+      onScheduled: () => {
+        ensureJoined(channel).catch(console.warn);
+        update(() => emptyDraft);
+        setBroadcast(false);
+      },
+    };
   };
 
   const sendAnyway = () => {
@@ -192,15 +215,18 @@ export function Composer({ channel, thread }: ComposerProps) {
         ))}
         tools={uploads.button}
         actions={
-          <ActionIcon
-            variant="filled"
-            color="yellow"
-            aria-label={isPost ? tContext("verb", "Post") : t("Send")}
-            disabled={!canSend}
-            onClick={submit}
-          >
-            <SendHorizontal />
-          </ActionIcon>
+          <>
+            {kind === Kind.Chat && canSend && <SendLaterButton write={writeForLater} />}
+            <ActionIcon
+              variant="filled"
+              color="yellow"
+              aria-label={isPost ? tContext("verb", "Post") : t("Send")}
+              disabled={!canSend}
+              onClick={submit}
+            >
+              <SendHorizontal />
+            </ActionIcon>
+          </>
         }
       />
       <Typing channel={channel} thread={thread} />

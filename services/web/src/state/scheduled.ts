@@ -1,0 +1,63 @@
+// The user's scheduled messages (NIP-SL). The relay keeps them, so all devices and Buzz's apps show one list.
+
+import { create } from "zustand";
+import { persist } from "zustand/middleware";
+import { type Event, Kind, tagValue } from "../relay/events";
+import { query } from "../relay/http";
+import { keepTrying } from "../relay/retry";
+import { me } from "../relay/session";
+import { subscribeForever } from "../relay/socket";
+import { noSends, type Send, sendsOf, withInstruction, withStatus } from "./scheduledSends";
+
+/** The relay keeps at most this many instructions of a user. */
+const maxInstructions = 200;
+
+const useEvents = create(() => noSends);
+
+/** The failed sends that the user has dealt with on this device. The relay has no way to delete one. */
+const useDismissed = create(persist(() => ({ ids: [] as string[] }), { name: "dismissed-sends" }));
+
+export const dismiss = ({ id }: Send) =>
+  useDismissed.setState(({ ids }) => ({ ids: [...ids, id].slice(-maxInstructions) }));
+
+export function useSends(): Send[] {
+  const { ids } = useDismissed();
+  return sendsOf(useEvents()).filter(({ id }) => !ids.includes(id));
+}
+
+/** Shows the stored instructions once their statuses are known, because a failed one looks pending without. */
+async function showStored(stored: Event[], relayKey: string) {
+  const addresses = stored.filter(({ content }) => content).map((event) => `${me()}:${tagValue(event, "d")}`);
+  const filter = { kinds: [Kind.SendLaterStatus], authors: [relayKey], "#p": [me()], "#d": addresses };
+  const statuses = addresses.length > 0 ? await query({ ...filter, limit: maxInstructions }) : [];
+  useEvents.setState((known) => statuses.reduce(withStatus, stored.reduce(withInstruction, known)));
+}
+
+/** Keeps the list up to date, and calls onFailure for each send that fails from now on. */
+export function syncScheduled(relayKey: string, onFailure: () => void) {
+  let stored: Event[] | undefined = [];
+  subscribeForever({
+    filters: [
+      { kinds: [Kind.SendLater], authors: [me()], limit: maxInstructions },
+      { kinds: [Kind.SendLaterStatus], "#p": [me()], limit: 0 },
+    ],
+    onEvent: (event) => {
+      if (event.kind === Kind.SendLater) {
+        if (stored) stored.push(event);
+        else useEvents.setState((known) => withInstruction(known, event));
+      } else if (event.pubkey === relayKey) {
+        useEvents.setState((known) => withStatus(known, event));
+        if (["failed", "missed"].includes(tagValue(event, "status"))) onFailure();
+      }
+    },
+    onStart: () => {
+      const events = stored ?? [];
+      stored = undefined;
+      keepTrying(() => showStored(events, relayKey));
+    },
+    onGap: () => {
+      stored = [];
+      useEvents.setState(noSends);
+    },
+  });
+}
