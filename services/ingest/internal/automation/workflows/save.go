@@ -15,15 +15,14 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/journal"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/model/workflow"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/escrow"
-	"github.com/apiary-relay/apiary/services/ingest/internal/write/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -272,9 +271,14 @@ func (s save) command() string {
 
 // store writes the definition, whose event is ev, under the given key.
 func (s save) store(ctx context.Context, tx *txn.Tx, ev *nostr.Event, key uuid.UUID, channel int64, k secrets) error {
-	if ev == tx.Event && ev.Tags.Count("rotate-secrets") > 0 { // an import rotates nothing
-		act := journal.Act{Kind: journal.RotateWorkflow, Target: s.id.String(), Scope: tx.Channel}
-		if err := tx.Run(ctx, "write journal", commitlog.Journal(tx.Community, act)); err != nil {
+	acts := []journal.Act{
+		{Kind: journal.PauseWorkflow, Target: s.id.String(), Scope: tx.Channel, Reversed: s.definition.Enabled},
+	}
+	if ev.Tags.Count("rotate-secrets") > 0 {
+		acts = append(acts, journal.Act{Kind: journal.RotateWorkflow, Target: s.id.String(), Scope: tx.Channel})
+	}
+	if ev == tx.Event { // an import changes nothing that the database had
+		if err := tx.Journal(ctx, acts...); err != nil {
 			return err
 		}
 	}

@@ -100,6 +100,10 @@ func (t *transaction) executeDeletions(ctx context.Context, conn *pgx.Conn) (err
 				targets = append(targets, command.Address{Kind: at.kind, Author: at.pubkey, D: []byte(at.d)})
 			}
 		}
+		if slices.ContainsFunc(targets, func(at command.Address) bool { return at.Kind == nostr.KindSendLater }) {
+			e.verdict = policy.Invalid("a scheduled message cannot be deleted; cancel it instead")
+			continue
+		}
 		tx := t.newTx(conn)
 		tx.Community = e.Community
 		tx.Actor = e.Actor()
