@@ -61,7 +61,6 @@ var needsNoRole = map[string][]string{
 	},
 	"the kind is reserved, and always rejected": {
 		"9003", "9004", "9006", "9011", "9012", "9013", "9014", "9015", "9016", "9017", "9018", "9019", "9020",
-		"40010", "40011",
 	},
 }
 

@@ -37,7 +37,7 @@ var notAttacks = map[string][]string{
 		"DELETE /api/groups/{handle}", "DELETE /api/groups/{handle}/channels/{channel}", "PUT /scim/v2/{path...}",
 		"PATCH /scim/v2/{path...}", "DELETE /api/transfers/{pubkey}", "DELETE /api/invites/{id}",
 		"PUT /api/sign-in/provider", "POST /api/sign-in/test/start", "POST /api/sign-in/test/finish",
-		"DELETE /api/channels/{channel}/invites/{id}",
+		"DELETE /api/channels/{channel}/invites/{id}", "POST /api/invites/revoke", "40010", "40011",
 	},
 	"it makes or ends a credential": {
 		"9037", "POST /api/agents/{agent}/token", "PUT /api/delegations/{type}/{id}", "POST /oauth/register",
@@ -69,7 +69,6 @@ var notAttacks = map[string][]string{
 	},
 	"the kind is reserved, and always rejected": {
 		"9003", "9004", "9006", "9011", "9012", "9013", "9014", "9015", "9016", "9017", "9018", "9019", "9020",
-		"40010", "40011",
 	},
 	"it only calls the other routes": {
 		"POST /mcp",

@@ -153,6 +153,9 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	}
 	token, err := api.CreateToken.Call(t.Context(), f.as("bob"), newToken)
 	require.NoError(t, err)
+	link, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
+		policy.RoleMember, time.Hour, 0)
+	require.NoError(t, err)
 	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
 		policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
@@ -169,7 +172,7 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	}{
 		{
 			operation(api.CreateInvite, api.InviteRequest{MaxUses: new(uint32(3))}),
-			"owner", `invite.created invite:\w{16} expires_at=\d+ max_uses=3`,
+			"owner", `invite.created invite:[\w-]{36} expires_at=\d+ max_uses=3`,
 		},
 		{
 			operation(api.ClaimInvite, api.Claim{Code: invite.Code}),
@@ -178,6 +181,10 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 		{
 			operation(api.RevokeInvite, api.InviteRef{ID: inviteID}),
 			"owner", `invite.revoked invite:` + inviteID,
+		},
+		{
+			operation(api.RevokeInviteLink, api.InviteSelector{Code: link.Code}),
+			"owner", `invite.revoked invite:[\w-]{36}`,
 		},
 		{operation(api.CreateToken, newToken), "bob", `token.created token:\w{16} expires_at=\d+ scopes=repos:read`},
 		{
@@ -226,7 +233,7 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 		},
 		{
 			operation(api.InviteOwner, ref),
-			"operator", `invite.created invite:\w{16} role=owner`,
+			"operator", `invite.created invite:[\w-]{36} role=owner`,
 		},
 		{
 			operation(api.RemoveCommunityMember, member),
@@ -276,7 +283,7 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 			operation(api.UpdateSettings, api.Settings{HideNotificationText: new(true)}),
 			"owner", `community.updated community hide_notification_text=true`,
 		},
-		{operation(api.CreateInviteEvent, api.Empty{}), "owner", `invite.created invite:\w{16} expires_at=\d+.*`},
+		{operation(api.CreateInviteEvent, api.Empty{}), "owner", `invite.created invite:[\w-]{36} expires_at=\d+.*`},
 		{
 			operation(api.AddAlias, api.AliasRequest{CommunityRef: ref, Alias: "alias.example"}),
 			"operator", `host.added host:alias.example`,
