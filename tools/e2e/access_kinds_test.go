@@ -436,15 +436,11 @@ func (mx *accessMatrix) queryModes() []queryMode {
 			return e.channel == channel && e.ID != mx.roots[channel].ID && slices.Contains(kinds, e.Kind)
 		}
 	}
+	searchable := func(e *scopedEvent) bool { return kind.Of(e.Kind).Searchable }
 	list := []queryMode{
-		{"search", `"search":"` + searchWord + `"`, func(e *scopedEvent) bool { return kind.Of(e.Kind).Searchable }},
-		{"search_mode", `"search":"` + searchWord[:5] + `","search_mode":"prefix"`, func(e *scopedEvent) bool {
-			return kind.Of(e.Kind).Searchable
-		}},
-		{
-			"search_sort", `"search":"` + searchWord + `","search_sort":"newest","search_from":"agents"`,
-			func(e *scopedEvent) bool { return kind.Of(e.Kind).Searchable }, // the author is an agent
-		},
+		{"search", `"search":"` + searchWord + `"`, searchable},
+		{"search_mode", `"search":"` + searchWord[:5] + `","search_mode":"prefix"`, searchable},
+		{"search_from", `"search":"` + searchWord + `","search_sort":"newest","search_from":"agents"`, searchable},
 		{"feed_types", `"feed_types":["activity"],"limit":100`, func(e *scopedEvent) bool {
 			return kind.Of(e.Kind).Feeds&kind.Activity != 0
 		}},

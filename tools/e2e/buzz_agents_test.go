@@ -204,6 +204,7 @@ func testWorkflowAttribution(t *testing.T, h hosting) {
 	pong := h.query("bob", `{"kinds":[9],"search":"pong"}`)
 	require.Len(t, pong, 1)
 	require.Equal(t, nostr.Tag{"p", nostrtest.PubKey("bob").String(), "", "owner"}, pong[0].Tags[0])
+	require.Contains(t, pong[0].Tags, nostr.Tag{"buzz:workflow-owner", nostrtest.PubKey("bob").String()})
 
 	// A message that also mentions its owner has a second, plain tag.
 	both := h.person("carol").MustPublish(nostrtest.Kind(nostr.KindChat), in, nostrtest.Tag(pong[0].Tags[0]...),

@@ -125,11 +125,14 @@ func (e *Engine) publishAsOwner(ctx context.Context, r *run, d draft) (*ingestv1
 	return results[0], nil
 }
 
-// post publishes a chat message. Buzz clients attribute it to the key in its first p tag.
+// post publishes a chat message. Buzz's clients attribute it to the key in its first p tag, or in
+// buzz:workflow-owner.
 func (e *Engine) post(ctx context.Context, r *run, channel, text string, tags nostr.Tags) (fields, error) {
 	// Clients sort by created_at, so a run's messages need distinct seconds to appear in order.
 	at := max(r.stepStartedAt.Unix(), r.LastMessageAt+1)
-	tags = slices.Concat(nostr.AttributionTags(nostr.PubKey(r.owner)), nostr.Tags{{"h", channel}}, tags)
+	owner := nostr.PubKey(r.owner)
+	head := append(nostr.AttributionTags(owner), nostr.Tag{"h", channel}, nostr.Tag{"buzz:workflow-owner", owner.String()})
+	tags = slices.Concat(head, tags)
 	result, err := e.publishAsOwner(ctx, r, draft{nostr.KindChat, at, tags, text})
 	if err != nil {
 		return nil, err
@@ -147,6 +150,9 @@ func (e *Engine) sendMessage(ctx context.Context, r *run, args workflow.Args) (f
 		tags = append(tags, nostr.Tag{"p", key})
 	}
 	tags = append(tags, r.Audiences...)
+	if owner := hex.EncodeToString(r.owner); slices.Contains(r.Prompts, owner) {
+		tags = append(tags, nostr.Tag{"buzz:workflow-mention", owner}) // or Buzz's desktop app ignores the mention
+	}
 	output, err := e.post(ctx, r, r.trigger.Channel, args.Text, append(tags, r.promptTags(r.Prompts...)...))
 	if err == nil {
 		output["not_in_channel"] = strings.Join(r.Missed, ", ")
