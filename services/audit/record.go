@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -104,11 +105,11 @@ func (s *Service) purge(ctx context.Context, p commitlog.Purge) (done bool, err 
 	return s.store.Purge(ctx, p.Community)
 }
 
-var accessActions = map[auditv1.Outcome]string{
-	auditv1.Outcome_OUTCOME_SUCCEEDED:    "auth.succeeded",
-	auditv1.Outcome_OUTCOME_FAILED:       "auth.failed",
-	auditv1.Outcome_OUTCOME_DENIED:       "auth.denied",
-	auditv1.Outcome_OUTCOME_RATE_LIMITED: "rate_limit.exceeded",
+var accessActions = map[auditv1.Outcome]audit.Action{
+	auditv1.Outcome_OUTCOME_SUCCEEDED:    audit.AuthSucceeded,
+	auditv1.Outcome_OUTCOME_FAILED:       audit.AuthFailed,
+	auditv1.Outcome_OUTCOME_DENIED:       audit.AuthDenied,
+	auditv1.Outcome_OUTCOME_RATE_LIMITED: audit.RateLimitExceeded,
 }
 
 // RecordAccess implements auditv1.AuditServiceServer.
@@ -118,7 +119,7 @@ func (s *Service) RecordAccess(
 	byLog := map[tenant.ID][]store.Record{}
 	for _, r := range req.GetRecords() {
 		record := &busv1.AuditRecord{
-			Action: accessActions[r.GetOutcome()], Actor: r.GetActor(),
+			Action: string(accessActions[r.GetOutcome()]), Actor: r.GetActor(),
 			Details: map[string]string{"transport": r.GetTransport(), "count": strconv.FormatInt(r.GetCount(), 10)},
 		}
 		if record.GetAction() == "" || r.GetId() == "" || len(r.GetId()) > maxAccessID || !r.GetTime().IsValid() {

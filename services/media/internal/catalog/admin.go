@@ -7,6 +7,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/quota"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -121,11 +122,11 @@ DELETE FROM media.blocked WHERE community_id = $1 AND sha256 = $2
 // Block hides a blob on behalf of a moderator, and prevents it from being uploaded again. Ingest erases it later.
 // Block returns ErrNotFound unless the moderator can read the blob, or one of its readers has reported it.
 func (c *Catalog) Block(ctx context.Context, u User, hash blossom.Hash) error {
-	return c.change(ctx, u, u.record("blob.blocked", hash), sqlBlock(u.Community, hash[:], u.PubKey))
+	return c.change(ctx, u, u.record(audit.BlobBlocked, hash), sqlBlock(u.Community, hash[:], u.PubKey))
 }
 
 // Unblock undoes Block. It returns ErrNotFound if the blob is not blocked, or if it is still stored and the
 // moderator may not act on it.
 func (c *Catalog) Unblock(ctx context.Context, u User, hash blossom.Hash) error {
-	return c.change(ctx, u, u.record("blob.unblocked", hash), sqlUnblock(u.Community, hash[:], u.PubKey))
+	return c.change(ctx, u, u.record(audit.BlobUnblocked, hash), sqlUnblock(u.Community, hash[:], u.PubKey))
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
@@ -197,7 +198,7 @@ func (c *Catalog) Delete(ctx context.Context, u User, hash blossom.Hash) error {
 	if held {
 		return errHeld
 	}
-	return c.change(ctx, u, u.record("blob.deleted", hash), sqlDelete(u.Community, u.PubKey, hash[:]))
+	return c.change(ctx, u, u.record(audit.BlobDeleted, hash), sqlDelete(u.Community, u.PubKey, hash[:]))
 }
 
 // change runs one audited statement. It returns ErrNotFound if no row was affected.
@@ -233,9 +234,10 @@ func (c *Catalog) locked(ctx context.Context, community tenant.ID, fn func(pgx.T
 	})
 }
 
-func (u User) record(action string, hash blossom.Hash) *busv1.AuditRecord {
+func (u User) record(action audit.Action, hash blossom.Hash) *busv1.AuditRecord {
 	return &busv1.AuditRecord{
-		Community: int64(u.Community), Actor: u.PubKey[:], Action: action, ObjectType: "blob", ObjectId: hash.AuditID(),
+		Community: int64(u.Community), Actor: u.PubKey[:], Action: string(action),
+		ObjectType: "blob", ObjectId: hash.AuditID(),
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
@@ -58,7 +59,7 @@ func (c *Catalog) Export(
 		return chunk, fmt.Errorf("read file: %w", err)
 	}
 	record := &busv1.AuditRecord{
-		Community: int64(community), Action: "user.exported", ObjectType: "pubkey", ObjectId: q.PubKey.String(),
+		Community: int64(community), Action: string(audit.UserExported), ObjectType: "pubkey", ObjectId: q.PubKey.String(),
 		Details: map[string]string{"part": "files"},
 	}
 	if !operator.IsZero() {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -76,7 +77,7 @@ func (c *Catalog) ImportBlob(
 				return err
 			}
 		}
-		record := b.describe(User{Community: community}.record("blob.uploaded", b.Hash))
+		record := b.describe(User{Community: community}.record(audit.BlobUploaded, b.Hash))
 		record.Details["cause"] = "import"
 		return commitlog.AppendAudit(ctx, tx, record)
 	})
@@ -116,7 +117,7 @@ func (c *Catalog) ImportRepository(ctx context.Context, name string, source nost
 			return err
 		}
 		return commitlog.AppendAudit(ctx, tx, &busv1.AuditRecord{
-			Community: int64(s.Community), Action: "repository.pushed", ObjectType: "repository", ObjectId: name,
+			Community: int64(s.Community), Action: string(audit.RepositoryPushed), ObjectType: "repository", ObjectId: name,
 			Details: map[string]string{"cause": "import"},
 		})
 	})

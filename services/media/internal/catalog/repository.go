@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -322,7 +323,7 @@ func (r *Repository) auditRecords(updates []gitrepo.Update) (records []*busv1.Au
 	for _, u := range updates {
 		records = append(records, &busv1.AuditRecord{
 			Community: int64(r.User.Community), Actor: r.User.PubKey[:], Channel: r.Channel,
-			Action: "repository.pushed", ObjectType: "repository", ObjectId: r.Name,
+			Action: string(audit.RepositoryPushed), ObjectType: "repository", ObjectId: r.Name,
 			Details: map[string]string{"ref": u.Ref, "old": u.Old, "new": u.New, "forced": strconv.FormatBool(u.Forced)},
 		})
 	}

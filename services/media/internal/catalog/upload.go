@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/model/access"
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
@@ -233,7 +234,7 @@ func (c *Catalog) Commit(ctx context.Context, u User, b *Blob, signedAt int64) e
 		if err := commitUpload(ctx, tx, u, b, signedAt); err != nil {
 			return err
 		}
-		return commitlog.AppendAudit(ctx, tx, b.describe(u.record("blob.uploaded", b.Hash)))
+		return commitlog.AppendAudit(ctx, tx, b.describe(u.record(audit.BlobUploaded, b.Hash)))
 	})
 }
 

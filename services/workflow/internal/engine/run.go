@@ -5,6 +5,7 @@ import (
 	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/model/workflow"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -192,11 +193,11 @@ func (r *run) nextStep() {
 
 var endings = map[api.RunStatus]struct {
 	kind        nostr.Kind
-	auditAction string
+	auditAction audit.Action
 }{
-	api.StatusCompleted: {nostr.KindWorkflowCompleted, "workflow_run.completed"},
-	api.StatusFailed:    {nostr.KindWorkflowFailed, "workflow_run.failed"},
-	api.StatusCanceled:  {nostr.KindWorkflowCanceled, "workflow_run.canceled"},
+	api.StatusCompleted: {nostr.KindWorkflowCompleted, audit.RunCompleted},
+	api.StatusFailed:    {nostr.KindWorkflowFailed, audit.RunFailed},
+	api.StatusCanceled:  {nostr.KindWorkflowCanceled, audit.RunCanceled},
 }
 
 // end gives the run a final status. f is nil if the run completed.
@@ -219,9 +220,9 @@ func (r *run) end(status api.RunStatus, f *failure) {
 	r.emit(endings[status].kind, time.Now(), content)
 }
 
-func (r *run) auditRecord(action string) *busv1.AuditRecord {
+func (r *run) auditRecord(action audit.Action) *busv1.AuditRecord {
 	return &busv1.AuditRecord{
-		Community: int64(r.community), Action: action, Channel: r.trigger.Channel,
+		Community: int64(r.community), Action: string(action), Channel: r.trigger.Channel,
 		ObjectType: "workflow_run", ObjectId: r.id.String(),
 		Details: map[string]string{"workflow_id": r.workflowID.String(), "trigger": string(r.trigger.Type)},
 	}

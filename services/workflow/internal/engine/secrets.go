@@ -11,6 +11,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/model/workflow"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -102,7 +103,7 @@ func (h *History) SetSecret(ctx context.Context, name string, secret api.SecretV
 	if err != nil {
 		return fmt.Errorf("encrypt secret: %w", err)
 	}
-	return h.change(ctx, "workflow.secret_set", func(tx pgx.Tx) error {
+	return h.change(ctx, audit.WorkflowSecretSet, func(tx pgx.Tx) error {
 		if _, err := sqlLockDefinition(h.key, h.user).Exec(ctx, tx); err != nil {
 			return err
 		}
@@ -127,7 +128,7 @@ func (h *History) DeleteSecret(ctx context.Context, name string) error {
 	if err := workflow.CheckSecretName(name); err != nil {
 		return fault.New(fault.Invalid, err.Error())
 	}
-	return h.change(ctx, "workflow.secret_deleted", func(tx pgx.Tx) error {
+	return h.change(ctx, audit.WorkflowSecretDeleted, func(tx pgx.Tx) error {
 		tag, err := sqlDeleteSecret(h.key, name).Exec(ctx, tx)
 		if err == nil && tag.RowsAffected() == 0 {
 			return fault.New(fault.NotFound, "secret not found")
@@ -137,7 +138,7 @@ func (h *History) DeleteSecret(ctx context.Context, name string) error {
 }
 
 // change runs fn in a transaction that also audits the user's action on the workflow.
-func (h *History) change(ctx context.Context, action string, fn func(pgx.Tx) error) error {
+func (h *History) change(ctx context.Context, action audit.Action, fn func(pgx.Tx) error) error {
 	return postgres.InTx(ctx, h.engine.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		if err := fn(tx); err != nil {
 			return err

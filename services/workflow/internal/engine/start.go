@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/model/workflow"
@@ -278,7 +279,7 @@ func (s *starter) insertRun(
 			return err
 		}
 		return commitlog.AppendAudit(ctx, tx, &busv1.AuditRecord{
-			Community: int64(w.Community), Action: "workflow.triggered", Channel: w.Channel,
+			Community: int64(w.Community), Action: string(audit.WorkflowTriggered), Channel: w.Channel,
 			ObjectType: "workflow", ObjectId: w.ID.String(),
 			Details: map[string]string{"run_id": id.String(), "trigger": string(t.Type)},
 		})

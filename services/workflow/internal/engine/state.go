@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -87,9 +88,9 @@ func (h *History) Suspend(ctx context.Context, suspended bool) error {
 	if err := h.checkSignIn(ctx); err != nil {
 		return err
 	}
-	action := "workflow.enabled"
+	action := audit.WorkflowEnabled
 	if suspended {
-		action = "workflow.disabled"
+		action = audit.WorkflowDisabled
 	}
 	h.suspended = suspended
 	return h.change(ctx, action, func(tx pgx.Tx) error {
@@ -101,9 +102,9 @@ func (h *History) Suspend(ctx context.Context, suspended bool) error {
 	})
 }
 
-func (h *History) auditRecord(action string) *busv1.AuditRecord {
+func (h *History) auditRecord(action audit.Action) *busv1.AuditRecord {
 	return &busv1.AuditRecord{
-		Community: int64(h.community), Actor: h.user[:], Action: action, Channel: h.channel,
+		Community: int64(h.community), Actor: h.user[:], Action: string(action), Channel: h.channel,
 		ObjectType: "workflow", ObjectId: h.id.String(),
 	}
 }

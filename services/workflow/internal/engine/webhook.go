@@ -16,6 +16,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/workflow"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
@@ -36,7 +37,7 @@ const (
 // in any encoding, so redaction would not be reliable.
 func (e *Engine) callWebhook(ctx context.Context, r *run, args workflow.Args) (fields, error) {
 	// Audit before sending. The transition is discarded if the run is canceled during the request.
-	record := r.auditRecord("workflow_run.webhook_called")
+	record := r.auditRecord(audit.RunWebhookCalled)
 	record.Actor = r.owner
 	record.Details["step_id"] = r.step().ID
 	err := postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {

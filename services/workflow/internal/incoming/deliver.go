@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -199,7 +200,7 @@ func (s *Service) post(ctx context.Context, tx pgx.Tx, d delivery) (posted bool,
 			ID: d.hook.ID, Thread: thread, Root: r.Root, Resolved: d.message.Resolved, ThreadWindow: threadWindow,
 		}).Queue(&b)
 	}
-	record := auditRecord(d.hook.Community, "webhook.posted", d.hook.ID, d.hook.Channel, nil)
+	record := auditRecord(d.hook.Community, audit.WebhookPosted, d.hook.ID, d.hook.Channel, nil)
 	record.Details = map[string]string{"format": string(d.message.Format), "message": hex.EncodeToString(id)}
 	if err := commitlog.QueueAudit(&b, record); err != nil {
 		return false, err

@@ -23,6 +23,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
@@ -192,7 +193,7 @@ func (s *Service) Create(
 			return err
 		}
 		return commitlog.AppendAudit(ctx, tx,
-			auditRecord(tenant.ID(community), "webhook.created", w.ID, ch.ID, caller.PubKey[:]))
+			auditRecord(tenant.ID(community), audit.WebhookCreated, w.ID, ch.ID, caller.PubKey[:]))
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
 		return none, fault.New(fault.Restricted, fmt.Sprintf(
@@ -250,15 +251,17 @@ func (s *Service) Revoke(ctx context.Context, caller httpapi.Caller, id uuid.UUI
 		if tag.RowsAffected() == 0 {
 			return ErrNotFound
 		}
-		record := auditRecord(caller.Community, "webhook.revoked", id, h, caller.PubKey[:])
+		record := auditRecord(caller.Community, audit.WebhookRevoked, id, h, caller.PubKey[:])
 		return commitlog.AppendAudit(ctx, tx, record)
 	})
 }
 
 // auditRecord omits the webhook's name, because the log's readers may not see its channel.
-func auditRecord(community tenant.ID, action string, id uuid.UUID, channel string, actor []byte) *busv1.AuditRecord {
+func auditRecord(
+	community tenant.ID, action audit.Action, id uuid.UUID, channel string, actor []byte,
+) *busv1.AuditRecord {
 	return &busv1.AuditRecord{
-		Community: int64(community), Action: action, Actor: actor, Channel: channel, ObjectType: "webhook",
+		Community: int64(community), Action: string(action), Actor: actor, Channel: channel, ObjectType: "webhook",
 		ObjectId: id.String(),
 	}
 }

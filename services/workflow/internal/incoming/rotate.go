@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
@@ -66,7 +67,7 @@ func (s *Service) Rotate(ctx context.Context, caller httpapi.Caller, ref api.Web
 			return err
 		}
 		return commitlog.AppendAudit(ctx, tx,
-			auditRecord(caller.Community, "webhook.rotated", ref.ID, ch.ID, caller.PubKey[:]))
+			auditRecord(caller.Community, audit.WebhookRotated, ref.ID, ch.ID, caller.PubKey[:]))
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
 		return api.Webhook{}, ErrNotFound
