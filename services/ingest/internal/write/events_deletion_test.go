@@ -222,3 +222,14 @@ func TestDeletion_InheritsTargetChannel(t *testing.T) {
 		require.Equal(t, c.version, sent[0].GetHeader().GetChannelAclVersion(), c.name)
 	}
 }
+
+func TestDeletion_ConfinesItselfIfTheTargetIsOlderThanItsRestriction(t *testing.T) {
+	f := storetest.New(t)
+	target := f.ValidatedEvent("alice", nostrtest.Kind(30078), nostrtest.Tag("d", "x"))
+	f.MustAccept(target)
+	f.Exec(`UPDATE ingest.events SET audience = NULL WHERE community_id = $1 AND kind = 30078`)
+	_, published := f.Execute(f.ValidatedEvent("alice", storetest.Deletion(storetest.E(target))...))
+	sent := storetest.Envelopes(published)
+	require.Len(t, sent, 1)
+	require.Equal(t, [][]byte{storetest.Key("alice")}, sent[0].GetHeader().GetReaders())
+}

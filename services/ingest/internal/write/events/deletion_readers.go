@@ -150,7 +150,7 @@ func (e *entry) readersOf(t target) *targetGroup {
 	g := &targetGroup{h: t.H, channel: policy.Channel{
 		ID: t.ChannelID, Private: t.Private, Archived: t.Archived, System: t.System, ACLVersion: t.ACLVersion,
 	}}
-	if len(t.Readers) > 0 {
+	if len(t.Readers) > 0 || rules.Readers.IsPrivate() { // an event can be older than its kind's restriction
 		readers := append(slices.Clone(t.Readers), author)
 		slices.SortFunc(readers, bytes.Compare)
 		g.readers = slices.CompactFunc(readers, bytes.Equal)
