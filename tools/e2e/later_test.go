@@ -32,6 +32,8 @@ type scheduler struct {
 	*company
 	ann, boss *sdk.Client
 	channel   string
+	// delay is how far ahead messages are scheduled, in seconds.
+	delay int64
 }
 
 func newScheduler(t *testing.T, c *e2e.Cluster) *scheduler {
@@ -51,7 +53,7 @@ func (s *scheduler) command(kind nostr.Kind, tags ...nostr.Tag) {
 
 func newSendID() string { return hex.EncodeToString([]byte(rand.Text()[:16])) }
 
-// instruct publishes an instruction that is due now, or a cancellation if text is empty.
+// instruct publishes an instruction, or a cancellation if text is empty.
 func (s *scheduler) instruct(author *sdk.Client, id string, generation int, text string) error {
 	now := time.Now().Unix()
 	ev := &nostr.Event{
@@ -60,7 +62,7 @@ func (s *scheduler) instruct(author *sdk.Client, id string, generation int, text
 	}
 	if text != "" {
 		message := sdk.NewMessage(s.channel, text)
-		message.CreatedAt = now
+		message.CreatedAt = now + s.delay
 		require.NoError(s, author.Sign(message))
 		ev.Content = string(message.AppendJSON(nil))
 		ev.Tags = append(ev.Tags, nostr.Tag{"not_before", strconv.FormatInt(message.CreatedAt, 10)})
@@ -118,7 +120,7 @@ func (s *scheduler) outcome(author *sdk.Client, id string) (outcome string) {
 func TestSendLater(t *testing.T) {
 	prereq.Slow(t)
 	t.Parallel()
-	c := e2e.New(t, e2e.Ingests(2))
+	c := e2e.New(t, e2e.Ingests(2), e2e.Configure(allowLoopbackProviders))
 	_, err := c.DB().Exec(t.Context(), sqlHoldSends)
 	require.NoError(t, err)
 	t.Run("the author", func(t *testing.T) {

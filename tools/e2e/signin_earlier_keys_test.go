@@ -22,6 +22,7 @@ func TestEarlierKeys(t *testing.T) {
 	for name, run := range map[string]func(*company){
 		"a move keeps both keys' conversations": keepsConversationsInMove,
 		"a move keeps the integrations":         keepsIntegrationsInMove,
+		"a move loses no scheduled message":     losesNoSendInMove,
 		"a move takes no self-held key's place": takesNoSelfHeldPlace,
 		"a replacement keeps the key in escrow": keepsReplacedKey,
 		"only the account reads a replaced key": hidesReplacedKeyFromModerators,
@@ -70,6 +71,17 @@ func (co *company) requireErasesBoth(current, earlier nostr.PubKey) {
 	require.Zero(co, co.count(`SELECT FROM ingest.people WHERE community_id = @community AND escrowed_key IS NOT NULL`))
 	require.Zero(co, co.count(`SELECT FROM ingest.community_members
 		WHERE community_id = @community AND encode(pubkey, 'hex') = '`+earlier.String()+`'`))
+}
+
+func losesNoSendInMove(co *company) {
+	first := co.unlinkedMember("ada")
+	second := co.session("ada", "").Client
+	s := &scheduler{company: co, channel: co.tellOwner(second, "hello"), delay: 3600}
+	id := s.schedule(second, "later")
+	co.provider.SetAccount("ada", oidctest.Claims{"auth_time": time.Now().Unix()})
+	require.ErrorContains(co, errOf(co.signInWith(first, moveAccount, "ada")), "scheduled messages")
+	require.NoError(co, s.instruct(second, id, 2, ""))
+	co.mustMove(first, "ada")
 }
 
 func keepsConversationsInMove(co *company) {

@@ -24,6 +24,10 @@ SELECT ` + access.Barred("$1", "$2") + ` OR ` + access.Barred("$1", "$3") + `
 
 var sqlIsAgent = stmt.Query2[tenant.ID, nostr.PubKey, bool](`SELECT ` + access.OwnerOf("$1", "$2") + ` IS NOT NULL`)
 
+var sqlHasScheduled = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
+SELECT EXISTS (SELECT FROM ingest.scheduled_sends WHERE community_id = $1 AND pubkey = $2)`,
+	stmt.Uses("scheduled_sends_pkey"))
+
 // Errors of moving an account to another key. Their messages are meant for clients.
 var (
 	ErrSecondAccount = fault.New(fault.Restricted,
@@ -32,6 +36,8 @@ var (
 
 	errSanctioned = fault.New(fault.Restricted,
 		"your account already has another key, and cannot move because of a ban or a timeout; ask an admin")
+	errScheduled = fault.New(fault.Restricted,
+		"your account has scheduled messages, which cannot move; sign in without this key, and send or cancel them first")
 	errOldSignIn = fault.New(fault.Restricted,
 		"your company's provider did not confirm that you have just signed in; sign out there, and try again")
 )
@@ -84,6 +90,12 @@ func (s *Store) relink(ctx context.Context, tx *txn.Tx, p *Person, l Login) erro
 // handOver gives key all that p's key has delegated, which would end with its lease. It also gives key the role that p
 // has beyond what the claims say, since those may have changed.
 func handOver(ctx context.Context, tx *txn.Tx, p Person, key nostr.PubKey) error {
+	switch scheduled, err := sqlHasScheduled(tx.Community, p.PubKey).One(ctx, tx.Conn); {
+	case err != nil:
+		return fmt.Errorf("read scheduled messages: %w", err)
+	case scheduled: // p's key has signed them, and only that key could read their failure
+		return errScheduled
+	}
 	if err := credential.SignOutEverywhere(ctx, tx, p.PubKey); err != nil {
 		return err
 	}
