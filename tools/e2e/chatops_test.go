@@ -196,7 +196,7 @@ func webhookShowsProblem(f *chatOps) {
 	require.Regexp(f, "^404 ", f.request(f.path()+"0", `{"text":"hi"}`))
 	require.Contains(f, f.lastProblem(), "secret")
 	f.deliver(`{"text":"<@U024BE7LH>"}`)
-	require.Contains(f, f.lastProblem(), "matched no group")
+	require.Contains(f, f.lastProblem(), "unknown to the community")
 }
 
 const deployCommand = `

@@ -114,7 +114,9 @@ func testSlackRemovals(h *historyTest) {
 		{"user":"U2","ts":"1600100000.000001","text":"leak",
 			"files":[{"id":"F2","name":"a.txt","url_private":"https://files.slack.com/a.txt"}]},
 		{"user":"U1","ts":"1600100001.000001","text":"stays"},
-		{"user":"U1","ts":"1600100002.000001","text":"regret"},{"user":"U2","ts":"1600100003.000001","text":"rude"}]`,
+		{"user":"U1","ts":"1600100002.000001","text":"regret"},
+		{"user":"U2","ts":"1600100003.000001","text":"rude",
+			"files":[{"id":"F2","name":"a.txt","url_private":"https://files.slack.com/a.txt"}]}]`,
 		"users.json": `[{"id":"U1","team_id":"T1","name":"ann","profile":{"email":"ann@a.test"}},
 		{"id":"U2","name":"bo"},{"id":"U3","name":"cy","profile":{"email":"cy@a.test"}}]`,
 		"__uploads/F2/a.txt": "a leaked file",
@@ -147,6 +149,21 @@ func testSlackRemovals(h *historyTest) {
 
 	changes["general/2020-09-12.json"] = `[{"user":"U1","ts":"1599900000.000001","text":"earlier"}]`
 	writeSlackExport(h.T, h.dir, changes)
-	h.importSlack(host, "--no-downloads", "--backfill")
+	h.importSlack(host, "--no-downloads")
 	require.Contains(h, h.visible(host, "ann"), "earlier")
+
+	// An earlier release has left no record, so the newest message that is still there marks the end of its import.
+	changes["general/2020-09-15.json"] = `[{"user":"U1","ts":"1600200000.000001","text":"later"}]`
+	writeSlackExport(h.T, h.dir, changes)
+	h.importSlack(host, "--no-downloads")
+	before = state()
+	records, err := filepath.Glob(filepath.Join(h.dir, host+".slack-imported-*"))
+	require.NoError(h, err)
+	require.NoError(h, os.Remove(records[0]))
+	changes["general/2020-09-11.json"] = `[{"user":"U1","ts":"1599800000.000001","text":"earliest"}]`
+	writeSlackExport(h.T, h.dir, changes)
+	h.importSlack(host, "--no-downloads")
+	require.ElementsMatch(h, before, state())
+	h.importSlack(host, "--no-downloads", "--backfill")
+	require.Contains(h, h.visible(host, "ann"), "earliest")
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +14,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -34,7 +34,7 @@ type Slack struct {
 	File        string `arg:"" help:"ZIP file that Slack exported, or the folder that it was unpacked to."`
 	URL         string `help:"Public address of the community, for the links to files. Default: https://HOST." env:"-" placeholder:"URL"`
 	NoDownloads bool   `help:"Do not download attachments from Slack. A later run can add them." env:"-"`
-	Backfill    bool   `help:"Also add the messages that are older than the last import, such as those of an earlier range of dates. This can bring back messages that were removed here." env:"-"`
+	Backfill    bool   `help:"Also add the missing messages that an earlier import covers. This can bring back messages that were removed here." env:"-"`
 }
 
 // Run implements command.Command.
@@ -108,8 +108,13 @@ func (r *run) run(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
-	if err := r.keepUntil(); err != nil {
+	covered, err := r.loadCoverage()
+	if err != nil {
 		return err
+	}
+	r.Covered = covered
+	if r.flags.Backfill {
+		r.Covered = slack.Coverage{}
 	}
 	// Keys that are not registered yet could authenticate, so they come before their memberships.
 	if err := r.registerAuthors(ctx); err != nil {
@@ -126,13 +131,15 @@ func (r *run) run(ctx context.Context) error {
 	if r.flags.DryRun {
 		return nil
 	}
+	r.Cover(&covered)
+	if err := r.saveCoverage(covered); err != nil {
+		return err
+	}
 	if _, err := r.recordIDs(ctx, r.IDs(), new(r.SourceKey())[:]); err != nil {
 		return err
 	}
-	if r.CheckComplete() == nil {
-		_ = os.Remove(r.untilPath()) // at worst, the next run fills a gap that this one has filled
-	}
-	r.to.Report.Notef("Keep %s for any later import of this workspace, and delete it after the last.", r.seedPath())
+	r.to.Report.Notef("Keep %s and %s for any later import of this workspace, and delete them after the last.",
+		r.seedPath(), r.coveragePath())
 	return os.RemoveAll(r.Dir)
 }
 
@@ -177,25 +184,29 @@ func (r *run) scan(ctx context.Context) slack.Scan {
 	}
 }
 
-// untilPath names the file that holds slack.Import.Until while a run is unfinished.
-func (r *run) untilPath() string { return r.Dir + ".unfinished" }
+// coveragePath has the community's ID, so that a new community with the same host starts afresh.
+func (r *run) coveragePath() string {
+	return filepath.Join(r.flags.WorkDir, fmt.Sprintf("%s.slack-imported-%d", r.flags.Host, r.to.Community))
+}
 
-// keepUntil lets the repetition of a run that was interrupted, or that lost a file, add what that run has left out.
-func (r *run) keepUntil() error {
-	text, err := os.ReadFile(r.untilPath())
-	switch {
-	case r.flags.Backfill:
-		r.Until = 0
-	case err == nil:
-		r.Until, err = strconv.ParseInt(string(text), 10, 64)
-		return err
-	case !errors.Is(err, fs.ErrNotExist):
-		return err
+// loadCoverage returns what earlier runs have recorded, or else what Recall has inferred. It saves that before this run
+// adds newer messages, so that an interruption leaves no gap that counts as removed.
+func (r *run) loadCoverage() (covered slack.Coverage, err error) {
+	text, err := os.ReadFile(r.coveragePath())
+	if errors.Is(err, fs.ErrNotExist) {
+		return r.Covered, r.saveCoverage(r.Covered)
 	}
+	if err := cmp.Or(err, json.Unmarshal(text, &covered)); err != nil {
+		return covered, fmt.Errorf("read %s: %w", r.coveragePath(), err)
+	}
+	return covered, nil
+}
+
+func (r *run) saveCoverage(covered slack.Coverage) error {
 	if r.flags.DryRun {
 		return nil
 	}
-	return datadir.Replace(r.untilPath(), strconv.AppendInt(nil, r.Until, 10))
+	return datadir.Stream(r.coveragePath(), func(w io.Writer) error { return command.WriteJSON(w, covered) })
 }
 
 // saveSeed fails if a concurrent run has saved its own.

@@ -172,7 +172,7 @@ func (im *Import) eachUncopied(ctx context.Context, progress func(), visit func(
 				known, err := im.ledger.find(c, m.ts)
 				complete := int(known.Files) >= len(files) && !m.Has("edited") // an edit repeats the tags
 				if err == nil && known.ID.IsZero() {
-					complete, err = im.wasRemoved(c, m.ts)
+					complete, err = im.wasRemoved(c, day, m.ts)
 				}
 				for _, f := range files {
 					progress()

@@ -28,7 +28,7 @@ const (
 // ErrOtherSeed means that the community has messages of the workspace under other keys.
 var ErrOtherSeed = errors.New("the workspace was already imported with another seed")
 
-// Import is one run of an import. All exported fields but Until are required. It is not safe for concurrent use.
+// Import is one run of an import. All exported fields but Covered are required. It is not safe for concurrent use.
 type Import struct {
 	Export *Export
 	Seed   Seed
@@ -36,9 +36,8 @@ type Import struct {
 	Dir string
 	// Skip reports something that is not imported: its type in the plural, its ID and a constant reason.
 	Skip func(what, id, reason string)
-	// Until is the time up to which earlier runs have imported the workspace, in Unix seconds. An older message that
-	// its channel lacks has been removed, and is skipped.
-	Until int64
+	// Covered selects the missing messages that are skipped.
+	Covered Coverage
 
 	signers  map[string]signer
 	ledger   ledger
@@ -99,7 +98,7 @@ func (im *Import) Write(ctx context.Context, w io.Writer, progress func()) (Coun
 	im.outcomes = map[string]*outcome{}
 	for _, c := range im.Export.conversations {
 		t := &timeline{output: out, conversation: c, h: im.channelID(c), ids: map[timestamp]nostr.ID{}}
-		im.outcomes[t.h] = cmp.Or(im.outcomes[t.h], &outcome{name: c.name})
+		im.outcomes[t.h] = cmp.Or(im.outcomes[t.h], &outcome{name: c.name, days: map[string]timestamp{}})
 		if err := t.write(ctx); err != nil {
 			return out.counts, err
 		}

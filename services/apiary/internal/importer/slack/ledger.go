@@ -39,8 +39,8 @@ func sourceHash(conversationAndTS string) [16]byte {
 }
 
 // Recall records the messages that earlier runs imported, in a temporary file that the caller owns.
-// It sets im.Until. It fails if the workspace was imported with another seed, because everything would
-// then be imported twice.
+// It sets im.Covered.Until to the time of the newest. It fails if the workspace was imported with
+// another seed, because everything would then be imported twice.
 func (im *Import) Recall(file *os.File, scan Scan) error {
 	ours := map[nostr.PubKey]bool{}
 	for id := range im.Export.authors {
@@ -71,7 +71,7 @@ func (im *Import) Recall(file *os.File, scan Scan) error {
 		}
 		im.ledger.count++
 		if team == im.Export.Team {
-			im.Until = ev.CreatedAt
+			im.Covered.Until = ev.CreatedAt
 		}
 		return binary.Write(w, binary.BigEndian,
 			stored{ev.CreatedAt, sourceHash(source), ev.ID, uint8(ev.Tags.Count("imeta"))})
@@ -79,7 +79,7 @@ func (im *Import) Recall(file *os.File, scan Scan) error {
 		return err
 	}
 	if foreign != nil && im.ledger.count == 0 {
-		im.Until = foreignUntil
+		im.Covered.Until = foreignUntil
 		return fmt.Errorf("%w, as event %s shows", ErrOtherSeed, foreign.ID)
 	}
 	return w.Flush()
@@ -102,16 +102,6 @@ func (l ledger) read(i int64) (s stored, err error) {
 	}
 	_, err = binary.Decode(b, binary.BigEndian, &s)
 	return s, err
-}
-
-// wasRemoved reports whether a message that the community lacks is one that an earlier run must have imported. The
-// relay's record of a deletion would not do, because a message's event ID can differ from run to run.
-func (im *Import) wasRemoved(c *conversation, ts timestamp) (bool, error) {
-	if ts.unix() >= im.Until || !im.ledger.channels[im.channelID(c)] {
-		return false, nil
-	}
-	standIn, err := im.ledger.search(ts, c.id+"/"+ts.String()+"/"+missingSuffix)
-	return standIn.ID.IsZero(), err
 }
 
 // find returns a message's record, or the zero value.

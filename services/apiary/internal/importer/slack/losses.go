@@ -18,7 +18,7 @@ const (
 	reasonNotice         = "a notice from Slack, such as a join or a topic change"
 	reasonHidden         = "deleted in Slack, or an earlier version of an edited message"
 	reasonEmpty          = "it has no text and no files"
-	reasonRemoved        = "it is older than the last import, so it counts as removed here; --backfill adds it"
+	reasonRemoved        = "an earlier import covers it, so it counts as removed here; --backfill adds it"
 	reasonNoTimestamp    = "it has no valid ts"
 	reasonSameTimestamp  = "another message has the same ts"
 	reasonMalformed      = "it is not a valid JSON object"
@@ -63,6 +63,8 @@ type outcome struct {
 	written, known, rejected int64
 	// refusal is the relay's reason for not accepting the channel, if any.
 	refusal string
+	// days is as in Coverage.
+	days map[string]timestamp
 }
 
 // ChannelRefused records that the relay did not accept the channel with the ID h, which Write wrote.

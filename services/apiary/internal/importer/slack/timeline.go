@@ -68,7 +68,7 @@ func (t *timeline) writeDay(ctx context.Context, day *entry) error {
 			early[m.ts] = true
 			return nil
 		}
-		return t.writeMessage(m)
+		return t.writeMessage(day, m)
 	}); err != nil || len(early) == 0 {
 		return err
 	}
@@ -77,18 +77,21 @@ func (t *timeline) writeDay(ctx context.Context, day *entry) error {
 			return nil
 		}
 		delete(early, m.ts)
-		return t.writeMessage(m)
+		return t.writeMessage(day, m)
 	})
 }
 
 // writeMessage writes a message, unless an earlier run did, and then its edit and reactions.
-func (t *timeline) writeMessage(m *message) error {
+func (t *timeline) writeMessage(day *entry, m *message) error {
+	days := t.outcomes[t.h].days
+	key := dayKey(t.conversation, day)
+	days[key] = max(days[key], m.ts)
 	known, err := t.ledger.find(t.conversation, m.ts)
 	if err != nil {
 		return err
 	}
 	if known.ID.IsZero() {
-		if removed, err := t.wasRemoved(t.conversation, m.ts); removed || err != nil {
+		if removed, err := t.wasRemoved(t.conversation, day, m.ts); removed || err != nil {
 			t.Skip("messages", m.id(t.conversation), reasonRemoved)
 			return err
 		}
