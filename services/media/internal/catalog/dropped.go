@@ -50,13 +50,18 @@ var sqlListDropped = stmt.Query[listDroppedArgs, api.DroppedCommit](`
 SELECT id, ref, dropped_at, '' AS subject`+whereDropped+` ORDER BY dropped_at DESC, id OFFSET @skip LIMIT @limit`,
 	usesDropped)
 
-// sqlServedDropped omits what was dropped before other people could clone. A force push is also how people clean a
-// history before they share it.
-var sqlServedDropped = stmt.Query[RepositoryID, string](`
-SELECT id`+whereDropped+` AND dropped_at > (
+type droppedArgs struct {
+	RepositoryID
+	Served bool
+}
+
+// sqlDropped returns the dropped commits that are served, or the others. Those were dropped before more people could
+// clone. A force push is also how people clean a history before they share it.
+var sqlDropped = stmt.Query[droppedArgs, string](`
+SELECT id`+whereDropped+` AND @served::boolean = (dropped_at > (
     SELECT greatest(r.moved_at,
         (SELECT ch.widened_at FROM ingest.channels ch WHERE ch.community_id = @community AND ch.id = r.channel_id))
-    FROM media.repositories r WHERE r.community_id = @community AND r.name = @name)`, usesDropped)
+    FROM media.repositories r WHERE r.community_id = @community AND r.name = @name))`, usesDropped)
 
 // As in the trash, the period starts again when a legal hold ends or an archive is restored.
 var sqlExpireDropped = stmt.Exec3[tenant.ID, string, clock.Time](`
@@ -104,8 +109,13 @@ func (c *Catalog) ListDropped(ctx context.Context, id RepositoryID, skip, limit 
 // values of the refs, and the commits that were dropped since r last moved or its channel was opened to more people.
 // A clone can have seen those, and still need their files. r's packs can lack one that was dropped just now.
 func (c *Catalog) ServedTips(ctx context.Context, r *Repository) ([]string, error) {
-	dropped, err := sqlServedDropped(r.ID()).All(ctx, c.DB)
+	dropped, err := sqlDropped(droppedArgs{RepositoryID: r.ID(), Served: true}).All(ctx, c.DB)
 	return append(dropped, r.Refs.IDs()...), err
+}
+
+// HiddenTips returns the dropped commits that ServedTips omits.
+func (c *Catalog) HiddenTips(ctx context.Context, r *Repository) ([]string, error) {
+	return sqlDropped(droppedArgs{RepositoryID: r.ID()}).All(ctx, c.DB)
 }
 
 // CheckRecovery returns an error unless the user may list and recover all of r's dropped commits.

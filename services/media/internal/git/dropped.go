@@ -25,6 +25,8 @@ var (
 
 	errTurnRecovers = fault.New(fault.Restricted, "a turn cannot read or recover dropped commits; ask a person")
 	errBranchExists = fault.New(fault.Conflict, "the branch exists; choose a new name")
+	errBorrows      = fault.New(fault.Restricted,
+		"the push builds on a dropped commit without sending it; ask an admin of the channel to recover that commit")
 )
 
 // hideUnreachable edits a fetch request, so that git answers as if the packs had only what tips reach. They also have
@@ -55,6 +57,33 @@ func hideUnreachable(ctx context.Context, dir *gitdir.Dir, tips []string, reques
 		copy(line[2], zeroID) // in request; without any "have" line, git would skip the negotiation
 	}
 	return nil
+}
+
+// checkBorrowing keeps a push from recovering a commit that no fetch gets, unless the pusher may recover it anyway. A
+// channel's old notices name such commits. dir must have received the push.
+func (s *Server) checkBorrowing(ctx context.Context, dir *gitdir.Dir, repo *catalog.Repository, p *pushRequest) error {
+	if repo.Turn == "" && repo.CheckRecovery() == nil {
+		return nil
+	}
+	hidden, err := s.Catalog.HiddenTips(ctx, repo)
+	if err != nil || len(hidden) == 0 {
+		return err
+	}
+	tips, err := s.Catalog.ServedTips(ctx, repo)
+	if err != nil {
+		return err
+	}
+	var values []string
+	for _, u := range p.updates {
+		if u.New != "" {
+			values = append(values, u.New)
+		}
+	}
+	borrows, err := dir.Borrows(ctx, p.pack, values, hidden, tips)
+	if borrows {
+		return errBorrows
+	}
+	return err
 }
 
 // checkRecovery returns an error unless the caller may list, read and recover all of a repository's dropped commits.

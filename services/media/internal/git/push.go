@@ -116,6 +116,9 @@ func (s *Server) apply(ctx context.Context, repo *catalog.Repository, p *pushReq
 	if err != nil {
 		return err
 	}
+	if err := s.checkBorrowing(ctx, dir, repo, p); err != nil {
+		return err
+	}
 	push := catalog.Push{Updates: p.updates}
 	if err = s.commit(ctx, dir, repo, push); !errors.Is(err, catalog.ErrTooLarge) || len(push.Dropped()) == 0 {
 		return err

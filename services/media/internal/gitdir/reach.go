@@ -40,35 +40,39 @@ func (d *Dir) filter(ctx context.Context, ids []string, input []byte, args ...st
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	out := &lineFilter{wanted: map[string]bool{}, found: map[string]bool{}}
+	wanted := map[string]bool{}
 	for _, id := range ids {
-		out.wanted[id] = true
+		wanted[id] = true
 	}
+	found := map[string]bool{}
+	out := &lineWriter{visit: func(line string) {
+		if wanted[line] {
+			found[line] = true
+		}
+	}}
 	_, err := d.run(ctx, command{args: args, input: input, stdout: out})
-	return slices.Sorted(maps.Keys(out.found)), err
+	return slices.Sorted(maps.Keys(found)), err
 }
 
-// lineFilter is an Output that keeps only the wanted lines. A list of all objects could take hundreds of megabytes.
-type lineFilter struct {
-	wanted, found map[string]bool
-	line          []byte // so far
+// lineWriter is an Output that keeps nothing. A list of all objects could take hundreds of megabytes.
+type lineWriter struct {
+	// visit receives each line. It receives them again if the command is repeated.
+	visit func(line string)
+	line  []byte // so far
 }
 
-func (f *lineFilter) Write(p []byte) (int, error) {
+func (w *lineWriter) Write(p []byte) (int, error) {
 	for part := range bytes.Lines(p) {
-		f.line = append(f.line, part...)
-		if line, isWhole := bytes.CutSuffix(f.line, []byte("\n")); isWhole {
-			if f.wanted[string(line)] {
-				f.found[string(line)] = true
-			}
-			f.line = f.line[:0]
+		w.line = append(w.line, part...)
+		if line, isWhole := bytes.CutSuffix(w.line, []byte("\n")); isWhole {
+			w.visit(string(line))
+			w.line = w.line[:0]
 		}
 	}
 	return len(p), nil
 }
 
-func (f *lineFilter) Reset() error {
-	clear(f.found)
-	f.line = nil
+func (w *lineWriter) Reset() error {
+	w.line = nil
 	return nil
 }
