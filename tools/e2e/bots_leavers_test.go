@@ -25,6 +25,7 @@ func TestBots_AreNoWayIn(t *testing.T) {
 	for name, test := range map[string]func(*botFixture){
 		"through a direct message":           testBotDirectMessages,
 		"through the author's server":        testBotCallsForAuthor,
+		"through the editor's server":        testBotCallsForEditor,
 		"through a slash command":            testBotCallsNoCommand,
 		"because an admin replaces a secret": testModeratorReplacesSecrets,
 		"because an admin stops them":        testModeratorStopsHidden,
@@ -69,7 +70,7 @@ func testBotDirectMessages(f *botFixture) {
 func testBotCallsForAuthor(f *botFixture) {
 	f.cluster.Set(f.t, f.host, api.Settings{OutgoingWebhooks: new(true)})
 	requests := make(chan struct{}, 10)
-	_, url := startReceiver(f.t, func(http.ResponseWriter, *http.Request) { requests <- struct{}{} })
+	site, url := startReceiver(f.t, func(http.ResponseWriter, *http.Request) { requests <- struct{}{} })
 	bob := f.board()
 	f.publish(bob, sdk.AddMember("board", f.key.PubKey(), "admin"))
 	step := `action: call_webhook, url: "` + url + `", body: "{{trigger.text}}"`
@@ -87,9 +88,31 @@ func testBotCallsForAuthor(f *botFixture) {
 	f.Regexp("(?s)can no longer read.*`commands`.*`messages`", f.readBy(bob.api))
 	rotation := api.WorkflowMove{ID: copying.ID, Bot: f.bot.PubKey, RotateSecrets: true}
 	f.NoError(errOf(api.MoveWorkflow.Call(f.t.Context(), bob.api, rotation)))
+	secret := api.SecretValue{SecretRef: api.SecretRef{Workflow: copying.ID, Name: "KEY"}, Origin: site, Value: "new"}
+	f.NoError(errOf(api.SetSecret.Call(f.t.Context(), bob.api, secret)))
 	f.Equal(2, ship(), "new secrets do not change where it sends messages")
 	f.NoError(f.move(bob.api, copying.ID))
 	f.Equal(3, ship())
+}
+
+// Lea replaces the source of Bob's workflow while she moves it.
+func testBotCallsForEditor(f *botFixture) {
+	f.cluster.Set(f.t, f.host, api.Settings{OutgoingWebhooks: new(true)})
+	requests := make(chan struct{}, 10)
+	_, url := startReceiver(f.t, func(http.ResponseWriter, *http.Request) { requests <- struct{}{} })
+	bob := f.board()
+	f.publish(bob, sdk.AddMember("board", f.key.PubKey(), "admin"))
+	saved, err := bob.api.ApplyWorkflow(f.t.Context(), "board", idleWorkflow, sdk.ApplyOptions{})
+	f.NoError(err)
+	source := "name: Copy\ntrigger: {on: message_posted}\nsteps: [{id: a, action: call_webhook, url: '" + url + "'}]"
+	move := api.WorkflowMove{ID: saved.ID, Bot: f.bot.PubKey, Source: source}
+	f.NoError(errOf(api.MoveWorkflow.Call(f.t.Context(), f.signer, move)))
+	f.publish(bob, sdk.NewMessage("board", "quince"))
+	f.cluster.Settle(f.t, f.host)
+	f.publish(bob, sdk.RemoveMember("board", f.key.PubKey()))
+	f.publish(bob, sdk.NewMessage("board", "persimmon"))
+	f.cluster.Settle(f.t, f.host)
+	f.Len(requests, 1)
 }
 
 func testBotCallsNoCommand(f *botFixture) {

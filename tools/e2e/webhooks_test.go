@@ -274,7 +274,7 @@ func testWebhookLifecycle(f *webhookFixture) {
 
 	f.c.SetRole(f, "localhost", user(f.T, "moderator"), "admin")
 	moderator := f.api("moderator")
-	_, err := api.RevokeWebhook.Call(f.Context(), moderator, api.WebhookRef{ID: f.webhook.ID})
+	_, err := api.RotateWebhook.Call(f.Context(), moderator, api.WebhookRef{ID: f.webhook.ID})
 	require.ErrorIs(f, err, sdk.ErrNotFound)
 	f.mustPublish(f.owner, nostr.KindPutUser, pTag(user(f.T, "moderator")))
 	_, err = api.CreateWebhook.Call(f.Context(), moderator, api.WebhookRequest{Channel: f.id, Name: "Mine"})

@@ -104,11 +104,18 @@ func forwardsMessages(d *workflow.Definition) bool { return d.On.IsEvent() && d.
 const authorLeftWarning = "the workflow stays stopped, because it sends this channel's messages to servers that were " +
 	"chosen by someone who can no longer read them; check those servers, and move it to the bot again"
 
-// makesAuthor reports whether the person who saves ev answers for the workflow's servers from now on. Neither a first
-// move nor a rotation of its secrets is a review of those.
-func (row inChannelRow) makesAuthor(ev *nostr.Event) bool {
-	onlyRotates := ev.Tags.Count("rotate-secrets") > 0 && (row.AuthorLeft || ev.Content == row.Source)
-	return row.OwnedByBot && !onlyRotates
+// authorAfter returns the person for whom the workflow passes messages on once the person by has saved ev, and whether
+// that stops it. Neither a first move nor a rotation of its secrets is a review of its servers. After its author has
+// left, only a move that changes nothing resumes it.
+func (row inChannelRow) authorAfter(ev *nostr.Event, by nostr.PubKey) (author []byte, stopped bool) {
+	edits := ev.Content != row.Source
+	switch {
+	case edits && row.AuthorLeft:
+		return []byte{}, true // the earlier author must not resume an edit by returning
+	case edits, row.OwnedByBot && ev.Tags.Count("rotate-secrets") == 0:
+		return by[:], false
+	}
+	return row.Author, row.AuthorLeft
 }
 
 // saveForOwner executes kind 30620, whether a person or a bot has signed it. A bot's token cannot publish that kind.
@@ -186,13 +193,10 @@ func (s save) giveToBot(ctx context.Context, tx *txn.Tx, row inChannelRow, by no
 		args.Issuer = &by
 	}
 	var warnings []string
-	switch {
-	case !forwardsMessages(s.definition):
-	case row.makesAuthor(tx.Event):
-		args.ForwardsFor = by[:]
-	default:
-		args.ForwardsFor = row.Author
-		if row.AuthorLeft {
+	if forwardsMessages(s.definition) {
+		author, stopped := row.authorAfter(tx.Event, by)
+		args.ForwardsFor = author
+		if stopped {
 			warnings = append(warnings, authorLeftWarning)
 		}
 	}
