@@ -262,7 +262,8 @@ var readerProbes = []probe{
 }
 
 // unprobed lists the exported names that hold no rule of their own.
-var unprobed = []string{"DatabaseTime", "EraseNow", "ReaderAdmitted", "UnexpiredEvent", "VisibleGiven"}
+var unprobed = slices.Concat(systemGoForms,
+	[]string{"DatabaseTime", "EraseNow", "ReaderAdmitted", "UnexpiredEvent", "VisibleGiven"})
 
 // requestedChannels is the value of @channels.
 var requestedChannels = []string{"lobby", "team", "deleted"}
@@ -353,7 +354,7 @@ var schemaProbes = []probe{
 	},
 }
 
-var probes = slices.Concat(keyProbes, banProbes, moderationProbes, readerProbes, schemaProbes)
+var probes = slices.Concat(keyProbes, banProbes, moderationProbes, readerProbes, systemProbes, schemaProbes)
 
 type querier interface {
 	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)

@@ -20,7 +20,7 @@ func TestAccessColumns_AcceptOnlyReviewedValues(t *testing.T) {
 		"ingest.community_members.role": {"owner", "admin", "member", "guest"},
 		"ingest.invites.role":           {"owner", "admin", "member", "guest"},
 		"ingest.channels.visibility":    {"open", "private"},
-		"ingest.channels.type":          {"stream", "forum", "dm", "workflow"},
+		"ingest.channels.type":          {"stream", "forum", "dm", "workflow", "system"},
 		"ingest.channel_members.role":   {"owner", "admin", "member", "guest", "bot"},
 		"ingest.credentials.kind":       {"session", "token", "assistant", "runner", "turn"},
 	} {
