@@ -45,7 +45,8 @@ var sqlDue = stmt.Query2[int64, int, address](`
 SELECT s.community_id AS community, s.pubkey, s.d FROM ingest.scheduled_sends s
 WHERE public.by_deadline(s.release_at) AND s.release_at <= $1
     AND EXISTS (SELECT FROM ingest.communities_by_id(s.community_id) AS c WHERE c.archived_at IS NULL)
-ORDER BY s.release_at LIMIT $2`, stmt.Uses("scheduled_sends_due"), stmt.CrossesCommunities("scheduled_sends"))
+ORDER BY s.release_at LIMIT $2`, stmt.Uses("scheduled_sends_due"), stmt.CrossesCommunities("scheduled_sends"),
+	stmt.WallClock("a send is posted or missed, and either keeps its text"))
 
 // send is a pending send.
 type send struct {
