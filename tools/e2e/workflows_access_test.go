@@ -31,6 +31,22 @@ func testWorkflowPermissions(f *workflowFixture) {
 	require.Empty(f, f.owner.Query(f.chat()))
 }
 
+// A decision's note is posted in the channel, so being named does not let a reader decide, even one who never joined.
+func testReadOnlyApprover(f *workflowFixture) {
+	f.mustPublish(f.owner, nostr.KindEditMetadata, nostrtest.Tag("visibility", "open"), nostrtest.Tag("join_role", "guest"))
+	name := user(f.T, "reader")
+	reader := f.dial("reader")
+	_, ref := f.startGated(f.owner, nostrtest.PubKey(name).String())
+	f.rejected("not the designated approver", f.send(reader, nostr.KindGrantApproval, ref))
+
+	f.mustPublish(reader, nostr.KindJoinRequest)
+	f.rejected("not the designated approver", f.send(reader, nostr.KindGrantApproval, ref))
+
+	f.mustPublish(f.owner, nostr.KindPutUser, pTag(name), nostrtest.Tag("role", "member"))
+	f.accepted(f.send(reader, nostr.KindGrantApproval, ref))
+	f.awaitRun(nostr.KindWorkflowCompleted)
+}
+
 // api returns an SDK client for one of the fixture's users.
 func (f *workflowFixture) api(name string) *sdk.Client {
 	relay := sdk.New(sdk.Config{URL: f.c.Gateway(0), Key: nostrtest.Key(user(f.T, name))})

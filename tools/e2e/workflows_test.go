@@ -49,6 +49,7 @@ func workflowSuite(t *testing.T, c *e2e.Cluster) {
 		"concurrent_decisions":                 testConcurrentDecisions,
 		"versions":                             testWorkflowVersions,
 		"permissions":                          testWorkflowPermissions,
+		"read_only_approver":                   testReadOnlyApprover,
 		"secrets":                              testWorkflowSecrets,
 		"moderation":                           testWorkflowModeration,
 		"community_admin":                      testWorkflowCommunityAdmin,

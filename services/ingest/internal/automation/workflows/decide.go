@@ -37,9 +37,11 @@ type lockApprovalRow struct {
 
 // sqlLockApproval locks an approval that user $3 can see. An exclusion extends to the user's owner,
 // agents and replacement key. Only those who were in a group before the request count as its members, or
-// a moderator could join it in order to decide.
+// a moderator could join it in order to decide. A non-member of an announcement channel counts as its guest.
 var sqlLockApproval = stmt.Query3[tenant.ID, nostr.ID, nostr.PubKey, lockApprovalRow](`
-SELECT a.run_id, d.h, a.approver, role,
+SELECT a.run_id, d.h, a.approver,
+    CASE WHEN role = '' AND (SELECT ch.announcement FROM ingest.channels_by_id($1, d.channel_id) AS ch) THEN 'guest'
+        ELSE role END AS role,
     CASE WHEN a.status = 'pending' AND a.expires_at <= now() THEN 'expired' ELSE a.status END AS status,
     EXISTS (SELECT FROM unnest(a.excluded) AS x (key)
         WHERE coalesce(`+access.OwnerOf("$1", "x.key")+`, `+access.CurrentKey("$1", "x.key")+`)
