@@ -41,7 +41,7 @@ var gitCases = []struct {
 	{"asker is a member", func(*workshop) {}, mayPush, mayPush},
 	{"asker is a guest of the channel", func(w *workshop) {
 		w.publish(w.alice, sdk.AddMember("dev", w.bob.api.PubKey(), "guest"))
-	}, mayFetch, mayFetch},
+	}, gitRights{}, gitRights{}},
 	{"asker is not in the channel", func(w *workshop) {
 		w.publish(w.alice, sdk.RemoveMember("dev", w.bob.api.PubKey()))
 	}, gitRights{}, mayFetch},
@@ -54,7 +54,7 @@ var gitCases = []struct {
 	}, gitRights{}, gitRights{}},
 	{"agent is a guest of the channel", func(w *workshop) {
 		w.publish(w.alice, sdk.AddMember("dev", w.agent.PubKey, "guest"))
-	}, mayFetch, mayFetch},
+	}, gitRights{}, gitRights{}},
 	{"a guest of the community reads", func(w *workshop) {
 		w.cluster.SetRole(w.t, w.host, "carol", "guest")
 		w.publish(w.alice, sdk.AddMember("general", nostrtest.PubKey("carol"), ""))
