@@ -7,7 +7,7 @@ import { query } from "../relay/http";
 import { keepTrying } from "../relay/retry";
 import { me } from "../relay/session";
 import { subscribeForever } from "../relay/socket";
-import { noSends, type Send, sendsOf, withInstruction, withStatus } from "./scheduledSends";
+import { noSends, retryOf, type Send, sendsOf, withInstruction, withStatus } from "./scheduledSends";
 
 /** The relay keeps at most this many instructions of a user. */
 const maxInstructions = 200;
@@ -20,6 +20,8 @@ const useDismissed = create(persist(() => ({ ids: [] as string[] }), { name: "di
 export const dismiss = ({ id }: Send) =>
   useDismissed.setState(({ ids }) => ({ ids: [...ids, id].slice(-maxInstructions) }));
 
+export const findSend = (id: string) => sendsOf(useEvents.getState()).find((send) => send.id === id);
+
 export function useSends(): Send[] {
   const { ids } = useDismissed();
   return sendsOf(useEvents()).filter(({ id }) => !ids.includes(id));
@@ -27,9 +29,10 @@ export function useSends(): Send[] {
 
 /** Shows the stored instructions once their statuses are known, because a failed one looks pending without. */
 async function showStored(stored: Event[], relayKey: string) {
-  const addresses = stored.filter(({ content }) => content).map((event) => `${me()}:${tagValue(event, "d")}`);
+  const ids = stored.filter(({ content }) => content).map((event) => tagValue(event, "d"));
+  const addresses = [...ids, ...ids.map(retryOf)].map((id) => `${me()}:${id}`);
   const filter = { kinds: [Kind.SendLaterStatus], authors: [relayKey], "#p": [me()], "#d": addresses };
-  const statuses = addresses.length > 0 ? await query({ ...filter, limit: maxInstructions }) : [];
+  const statuses = addresses.length > 0 ? await query({ ...filter, limit: addresses.length }) : [];
   useEvents.setState((known) => statuses.reduce(withStatus, stored.reduce(withInstruction, known)));
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Event } from "../relay/events";
-import { noSends, sendsOf, withInstruction, withStatus } from "./scheduledSends";
+import { noSends, retryOf, sendsOf, withInstruction, withStatus } from "./scheduledSends";
 
 const event = (tags: string[][], content = "", created_at = 1) =>
   ({ id: "", tags, content, created_at }) as Event;
@@ -39,4 +39,15 @@ test("lists the latest text of pending and failed sends", () => {
       ["late", "missed"],
     ],
   );
+});
+
+test("drops a failed send that any device has tried again", () => {
+  const failed = withStatus(
+    withInstruction(noSends, instruction("a", "text")),
+    status("a", "failed", "archived"),
+  );
+  const ids = (known: typeof failed) => sendsOf(known).map(({ id }) => id);
+  assert.deepEqual(ids(failed), ["a"]);
+  assert.deepEqual(ids(withInstruction(failed, instruction(retryOf("a"), "text"))), [retryOf("a")]);
+  assert.deepEqual(ids(withStatus(failed, status(retryOf("a"), "sent"))), []);
 });

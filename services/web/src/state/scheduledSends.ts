@@ -1,5 +1,7 @@
 // Derives the list of a user's scheduled messages (NIP-SL) from their instructions and the relay's statuses.
 
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import { type Event, oldestFirst, parseObject, tagValue } from "../relay/events";
 
 export interface Send {
@@ -31,7 +33,10 @@ export function withStatus(known: SendEvents, status: Event): SendEvents {
   return { ...known, statuses: { ...known.statuses, [id]: status } };
 }
 
-/** Returns the sends that are pending or have failed, by their time. */
+/** Returns the ID under which a failed send is scheduled again. The relay thus accepts that from only one device. */
+export const retryOf = (id: string) => bytesToHex(sha256(utf8ToBytes(id))).slice(0, 32);
+
+/** Returns the sends that are pending, or that have failed and were not tried again, by their time. */
 export function sendsOf({ instructions, statuses }: SendEvents): Send[] {
   const sends = Object.entries(instructions).flatMap(([id, instruction]): Send[] => {
     const message = parseObject<Event>(instruction.content) as Event;
@@ -42,6 +47,7 @@ export function sendsOf({ instructions, statuses }: SendEvents): Send[] {
     if (!status) return [{ id, instruction, message }];
     const outcome = tagValue(status, "status");
     if (outcome !== "failed" && outcome !== "missed") return [];
+    if (instructions[retryOf(id)] || statuses[retryOf(id)]) return [];
     return [{ id, instruction, message, failure: tagValue(status, "reason") || outcome }];
   });
   return sends.sort((a, b) => a.message.created_at - b.message.created_at);

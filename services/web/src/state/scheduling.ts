@@ -4,11 +4,11 @@ import { bytesToHex, randomBytes } from "@noble/hashes/utils.js";
 import { type Event, Kind, now, tagValue } from "../relay/events";
 import { sign } from "../relay/session";
 import { submit } from "../relay/socket";
-import { dismiss } from "./scheduled";
-import type { Send } from "./scheduledSends";
+import { retryOf, type Send } from "./scheduledSends";
 
-async function instruct(previous: Send | undefined, tags: string[][], content: string) {
-  const id = previous?.id ?? bytesToHex(randomBytes(16));
+export const newSendId = () => bytesToHex(randomBytes(16));
+
+async function instruct(id: string, previous: Send | undefined, tags: string[][], content: string) {
   const generation = previous ? Number(tagValue(previous.instruction, "generation")) + 1 : 1;
   const createdAt = Math.max(now(), (previous?.instruction.created_at ?? 0) + 1);
   const allTags = [["d", id], ["generation", String(generation)], ...tags];
@@ -18,12 +18,21 @@ async function instruct(previous: Send | undefined, tags: string[][], content: s
 
 export type Message = Pick<Event, "tags" | "content">;
 
-/** Has the relay post a message at a time in Unix seconds. It replaces previous, if that is given. */
-export async function schedule({ tags, content }: Message, time: number, previous?: Send) {
+/**
+ * Has the relay post a message at a time in Unix seconds. It replaces previous, if that is given.
+ * A new send gets newId, so that a second attempt after a lost answer does not schedule it twice.
+ */
+export async function schedule(
+  { tags, content }: Message,
+  time: number,
+  previous?: Send,
+  newId = newSendId(),
+) {
   const { id, pubkey, created_at, kind, sig } = await sign(Kind.Chat, tags, content, time);
   const message = JSON.stringify({ id, pubkey, created_at, kind, tags, content, sig });
-  await instruct(previous?.failure ? undefined : previous, [["not_before", String(time)]], message);
-  if (previous?.failure) dismiss(previous);
+  const due = [["not_before", String(time)]];
+  if (previous?.failure) await instruct(retryOf(previous.id), undefined, due, message);
+  else await instruct(previous?.id ?? newId, previous, due, message);
 }
 
-export const cancel = (send: Send) => instruct(send, [], "");
+export const cancel = (send: Send) => instruct(send.id, send, [], "");

@@ -8,8 +8,9 @@ import { joinedChannels } from "../../state/channels";
 import { loadEmojiTags } from "../../state/customEmoji";
 import { groupTag } from "../../state/groups";
 import { loadMentionTags, type MentionText } from "../../state/mentions";
+import { findSend } from "../../state/scheduled";
 import type { Send } from "../../state/scheduledSends";
-import { type Message, schedule } from "../../state/scheduling";
+import { type Message, newSendId, schedule } from "../../state/scheduling";
 import { type Fields, openForm, showSuccess } from "../../ui/actions";
 import { formatRecent, formatTime } from "../../ui/format";
 import { dayAt, daysToMonday, readTime, TimeField } from "../../ui/TimeField";
@@ -50,21 +51,29 @@ export async function change(run: () => Promise<unknown>) {
   }
 }
 
-async function save(field: Fields, { tags, content }: Message, mentions?: MentionText, previous?: Send) {
+async function save(
+  field: Fields,
+  { tags, content }: Message,
+  mentions?: MentionText,
+  previous?: Send,
+  newId?: string,
+) {
   const time = readTime(field, maxDays);
   const found = mentions ? await Promise.all([loadMentionTags(mentions), loadEmojiTags(content)]) : [];
-  await change(() => schedule({ tags: [...tags, ...found.flat()], content }, time, previous));
+  await change(() => schedule({ tags: [...tags, ...found.flat()], content }, time, previous, newId));
   showSuccess(t("Scheduled for {time}.", { time: formatRecent(time) }));
 }
 
 export function openSendLater({ tags, content, mentions, onScheduled }: Written) {
+  const id = newSendId();
+  // Without the nonce, equal messages for the same time would be one.
+  const message = { tags: [...tags, nonceTag()], content };
   openForm({
     title: t("Send later"),
     body: <When />,
     submit: t("Schedule"),
     onSubmit: async (field) => {
-      // Without the nonce, equal messages for the same time would be one.
-      await save(field, { tags: [...tags, nonceTag()], content }, mentions);
+      await save(field, message, mentions, findSend(id), id);
       onScheduled();
     },
   });
