@@ -104,6 +104,29 @@ test("an edit notices the edit from another device", async ({ owner, newPage }) 
   expect(await newest(owner, Kind.MessageEdit)).toBe("Final plan\nFriday");
 });
 
+test("an edit notices one that overtakes it on its way to the relay", async ({ owner, newPage }) => {
+  await withSam(owner);
+  const e = await owner.publish(Kind.Chat, general, "Plan\nMonday");
+  const page = await newPage();
+  await page.routeWebSocket(/./, (client) => {
+    const server = client.connectToServer();
+    client.onMessage(async (frame) => {
+      if (String(frame).includes(JSON.stringify("Final plan\nMonday")))
+        await owner.publish(Kind.MessageEdit, { ...general, e }, "Plan\nFriday", now() + 1);
+      server.send(frame);
+    });
+  });
+  await openAs(page, owner, "/channels/general");
+  const editor = field(page, "Edit message");
+  await act(message(page, "Plan"), "Edit");
+  await editor.fill("Final plan\nMonday");
+  await button(page, "Save").click();
+  await expect(editor).toHaveValue("Final plan\nFriday");
+  await button(page, "Save").click();
+  await expect(editor).toBeHidden();
+  expect(await newest(owner, Kind.MessageEdit)).toBe("Final plan\nFriday");
+});
+
 test("no key discards a half-filled form", async ({ owner, newPage }) => {
   await withSam(owner);
   const page = await openSlowly(newPage, owner, "/channels/general");

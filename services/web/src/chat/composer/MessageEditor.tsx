@@ -3,7 +3,7 @@ import { type KeyboardEvent, useEffect, useRef, useState } from "react";
 import { create } from "zustand";
 import { createJSONStorage, persist } from "zustand/middleware";
 import { t } from "../../i18n";
-import { type Event, Kind, now, tagsNamed } from "../../relay/events";
+import { type Event, Kind, now, oldestFirst, tagsNamed } from "../../relay/events";
 import { type Attachment, attachmentTags, currentVersion, withAttachmentLinks } from "../../relay/media";
 import { me } from "../../relay/session";
 import { publish, queryStored } from "../../relay/socket";
@@ -120,11 +120,14 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
 
   const cancel = () => (draft.from && draft.text !== draft.from.text ? confirmDiscard(close) : close());
 
-  /** Puts the user's changes on top of a version that was saved elsewhere. The user then saves again. */
-  const mergeWith = (theirs: Version, from: Version) => {
+  /**
+   * Puts the user's changes on top of a version that was saved elsewhere. The user then saves again,
+   * which replaces stored.
+   */
+  const mergeWith = (theirs: Version, from: Version, stored = theirs) => {
     const apply = (text: string) => {
       const files = mergeFiles(draft.files, from.files, theirs.files);
-      useEdits.setState((edits) => ({ [id]: { ...edits[id], text, files, from: theirs, isMerged: true } }));
+      useEdits.setState((edits) => ({ [id]: { ...edits[id], text, files, from: stored, isMerged: true } }));
       input.current?.focus();
     };
     const parts = merge(draft.text, from.text, theirs.text);
@@ -148,13 +151,14 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
     const known = mentions.finish();
     // An emoji keeps its image, even if it has since been removed.
     const kept = emojiIn(current).filter(({ code }) => content.includes(code));
+    const edits = { kinds: [Kind.MessageEdit], "#h": [channel.id], "#e": [message.id] };
     setBusy(true);
     focusMessageBox(input.current); // what is typed while the relay answers is the next message
     try {
       const [mentioned, emoji, [newest]] = await Promise.all([
         known.pending ? loadMentionTags(known.pending) : known.tags,
         loadEmojiTags(content),
-        queryStored({ kinds: [Kind.MessageEdit], "#h": [channel.id], "#e": [message.id], limit: 1 }),
+        queryStored({ ...edits, limit: 1 }),
       ]);
       const theirs = currentVersion(message, newest);
       const from = draft.from ?? { text, files };
@@ -169,8 +173,14 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
         ...tagsNamed(message, "syntax"),
         ...attachmentTags(message, draft.files),
       ];
-      await publish(Kind.MessageEdit, tags, content, Math.max(now(), (newest ?? message).created_at + 1));
-      end();
+      const since = (newest ?? message).created_at + 1;
+      await publish(Kind.MessageEdit, tags, content, Math.max(now(), since));
+      // Another edit can have reached the relay after the check. Whichever device saved last finds both.
+      const later = await queryStored({ ...edits, since }).catch((): Event[] => []);
+      later.sort(oldestFirst);
+      const missed = later.findLast((other) => other.content !== content);
+      if (missed) mergeWith(currentVersion(message, missed), from, currentVersion(message, later.at(-1)));
+      else end();
     } catch (error) {
       showError(error);
     } finally {
