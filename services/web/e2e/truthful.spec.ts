@@ -107,6 +107,16 @@ test("a notification level follows another device", async ({ owner, newPage }) =
   await expect(desktop.getByRole("radio", { name: "All messages" })).toBeChecked();
 });
 
+test("the end of a pause follows another device", async ({ owner, newPage }) => {
+  await withSam(owner);
+  await owner.post("/api/notifications/preferences", { paused_until: now() + 3600 });
+  const laptop = await openAs(await newPage(), owner, "/channels/general");
+  const desktop = await openAs(await newPage(), owner, "/channels/general");
+  await expect(button(desktop, "Resume notifications")).toBeVisible();
+  await button(laptop, "Resume notifications").click();
+  await expect(button(desktop, "Resume notifications")).toBeHidden();
+});
+
 test("a banned person sees when the ban ends, and a bot returns without a role", async ({
   owner,
   newPage,

@@ -150,7 +150,9 @@ func (w *Web) planSubscriptions() {
 	}
 	me := []string{w.me()}
 	own := add(Filter{"kinds": []int{0, 8000, 8001, 8002, 30315}, "limit": 0},
-		Filter{"kinds": []int{30078}, "authors": me, "#d": []string{"channel-mutes", "channel-sections", "channel-stars"}},
+		Filter{"kinds": []int{30078}, "authors": me, "#d": []string{
+			"channel-mutes", "channel-sections", "channel-stars", "notification-changes",
+		}},
 		Filter{"kinds": []int{44100, 44101, 20078, 30361}, "#p": me, "limit": 0},
 		Filter{"kinds": []int{30360}, "authors": me, "limit": 200},
 		Filter{"kinds": []int{30622}, "#p": me},

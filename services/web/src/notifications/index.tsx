@@ -2,7 +2,7 @@ import { t } from "../i18n";
 import { now } from "../relay/events";
 import { sleep } from "../relay/retry";
 import { onArrival, onOnline } from "../relay/socket";
-import { onMutesChange, syncLevels } from "../state/mute";
+import { onPreferencesChange, syncLevels } from "../state/mute";
 import { isSilent, preferences, useAccount } from "../state/notifications";
 import { onReturn } from "../state/refresh";
 import { openDialog } from "../ui/actions";
@@ -36,8 +36,8 @@ export function refreshPreferences() {
 let recheck: Promise<boolean> | undefined;
 
 /**
- * Reports whether a pause or quiet hours apply, after asking the relay, because no event says that another device
- * has ended them. It waits until refreshPreferences would ask again. If they end here in the meantime, they have
+ * Reports whether a pause or quiet hours apply, after asking the relay, because the command line ends them without
+ * an event. It waits until refreshPreferences would ask again. If they end here in the meantime, they have
  * applied to the caller.
  */
 export function isStillSilent(): Promise<boolean> {
@@ -62,6 +62,6 @@ export function syncNotifications() {
   onArrival(refreshPreferences);
   onOnline(() => useAccount.getState().error && refreshPreferences());
   onReturn(syncLevels);
-  onMutesChange(syncLevels);
+  onPreferencesChange(syncLevels);
   reportActivity();
 }

@@ -2,6 +2,7 @@
 // event that the relay cannot read, so the app copies mutes in both directions, and the later one wins.
 
 import { useMemo } from "react";
+import type { PreferencesChange } from "../relay/schema";
 import { channelFlag } from "./channelFlags";
 import { type Level, loadAccount, preferences, savePreferences, useAccount } from "./notifications";
 
@@ -42,7 +43,19 @@ export async function syncLevels() {
   if (Object.keys(channels).length > 0) await savePreferences({ channels }).catch(console.warn);
 }
 
-export const onMutesChange = mutes.subscribe;
+/** Has one entry, whose time tells the user's other devices to load the preferences. */
+const changes = channelFlag("notification-changes", "changed");
+
+/** Changes the keywords, the quiet hours or the pause on all of the user's devices. */
+export async function changePreferences(change: PreferencesChange) {
+  await savePreferences(change);
+  changes.set("all", true).catch(console.warn);
+}
+
+export function onPreferencesChange(listener: () => void) {
+  mutes.subscribe(listener);
+  changes.subscribe(listener);
+}
 
 export function useLevel(channel: string): Level {
   mutes.useChanges();
