@@ -21,7 +21,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/agent"
 	"github.com/apiary-relay/apiary/services/agent/helper"
-	"github.com/apiary-relay/apiary/services/agent/program"
 	"github.com/apiary-relay/apiary/services/agent/proxy"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
@@ -64,9 +63,6 @@ type agentRunCmd struct {
 	TurnTimeout   time.Duration `help:"Maximum duration of one turn's work. A turn that waits this long for an approval is paused." default:"30m" env:"-"`
 	AdminListen   string        `help:"Address to listen on for metrics and health checks. Do not expose it to clients." placeholder:"HOST:PORT" hostport:"empty" env:"-"`
 }
-
-// Help implements kong.HelpProvider.
-func (*agentRunCmd) Help() string { return "A known program is " + program.Names() + "." }
 
 // complete checks the flags, and fills in the default directory.
 func (c *agentRunCmd) complete() error {
