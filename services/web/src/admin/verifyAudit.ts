@@ -1,4 +1,4 @@
-// Verifies audit entries in the browser. services/docs/how-to/audit.md specifies the formats.
+// Verifies audit entries in the browser. services/docs/reference/audit-log.md specifies the formats.
 
 import { sha256 } from "@noble/hashes/sha2.js";
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
