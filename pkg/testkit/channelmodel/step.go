@@ -161,7 +161,7 @@ func (c *Channel) Put(actor, target, role string) Step {
 func (c *Channel) canSetRole(actor, oldRole, newRole string) bool {
 	switch {
 	case oldRole == newRole:
-		return true
+		return c.Roles[actor] != guest
 	case c.Roles[actor] == owner:
 		return oldRole != owner || c.Owners() > 1
 	case c.Roles[actor] == admin:

@@ -41,18 +41,19 @@ func TestGuest_OnlyReads(t *testing.T) {
 		h    string
 		opts []nostrtest.Option
 	}{
-		"message":            {nostr.KindChat, "hall", nil},
-		"reply":              {nostr.KindChat, "hall", []nostrtest.Option{nostrtest.Tag("e", other.ID.String(), "", "reply")}},
-		"edit":               {nostr.KindMessageEdit, "hall", []nostrtest.Option{eTag(own), nostrtest.Content("new")}},
-		"reaction":           {nostr.KindReaction, "hall", []nostrtest.Option{eTag(other)}},
-		"reaction without h": {nostr.KindReaction, "", []nostrtest.Option{eTag(other)}},
-		"comment without h":  {nostr.KindComment, "", []nostrtest.Option{eTag(other)}},
-		"canvas":             {nostr.KindCanvas, "hall", nil},
-		"forum post":         {nostr.KindForumPost, "hall", nil},
-		"unregistered kind":  {1234, "hall", nil},
-		"topic":              {nostr.KindEditMetadata, "hall", []nostrtest.Option{nostrtest.Tag("topic", "lunch")}},
-		"pin":                {nostr.KindPinMessage, "hall", []nostrtest.Option{eTag(other), nostrtest.Content("")}},
-		"unpin":              {nostr.KindUnpinMessage, "hall", []nostrtest.Option{eTag(other), nostrtest.Content("")}},
+		"message":               {nostr.KindChat, "hall", nil},
+		"reply":                 {nostr.KindChat, "hall", []nostrtest.Option{nostrtest.Tag("e", other.ID.String(), "", "reply")}},
+		"edit":                  {nostr.KindMessageEdit, "hall", []nostrtest.Option{eTag(own), nostrtest.Content("new")}},
+		"reaction":              {nostr.KindReaction, "hall", []nostrtest.Option{eTag(other)}},
+		"reaction without h":    {nostr.KindReaction, "", []nostrtest.Option{eTag(other)}},
+		"comment without h":     {nostr.KindComment, "", []nostrtest.Option{eTag(other)}},
+		"canvas":                {nostr.KindCanvas, "hall", nil},
+		"forum post":            {nostr.KindForumPost, "hall", nil},
+		"unregistered kind":     {1234, "hall", nil},
+		"topic":                 {nostr.KindEditMetadata, "hall", []nostrtest.Option{nostrtest.Tag("topic", "lunch")}},
+		"adding a member again": {nostr.KindPutUser, "hall", pTags("alice")},
+		"pin":                   {nostr.KindPinMessage, "hall", []nostrtest.Option{eTag(other), nostrtest.Content("")}},
+		"unpin":                 {nostr.KindUnpinMessage, "hall", []nostrtest.Option{eTag(other), nostrtest.Content("")}},
 	} {
 		require.Equal(t, policy.ReadOnly, h.Send("bob", tt.kind, tt.h, tt.opts...), name)
 	}
@@ -87,6 +88,7 @@ func TestAnnouncementChannel_LetsReadersOnlyReact(t *testing.T) {
 	h.mustSend("bob", nostr.KindJoinRequest)
 	for _, reader := range []string{"bob", "outsider"} {
 		require.Equal(t, policy.ReadOnly, h.Send(reader, nostr.KindChat, "hall"), reader)
+		require.Equal(t, policy.ReadOnly, h.Send(reader, nostr.KindPutUser, "hall", storetest.P("bob")), reader)
 		h.MustSend(reader, nostr.KindReaction, "hall", eTag(news), nostrtest.Content("+"))
 		h.MustSend(reader, nostr.KindReaction, "", eTag(news), nostrtest.Content("🐝"))
 	}

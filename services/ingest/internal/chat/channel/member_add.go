@@ -104,6 +104,7 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 		return v
 	}
 	actor := ch.actingRole()
+	onlyReads := actor == RoleGuest || actor == "" && ch.Announcement
 	switch {
 	case ch.Archived && !p.demotes(ch):
 		return policy.ChannelArchived
@@ -113,7 +114,7 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 		return fixedMembership
 	case ch.TargetRole == "" && ch.actor.Role == access.RoleGuest:
 		return policy.NotForGuests
-	case ch.TargetRole == "" && (actor == RoleGuest || actor == "" && ch.Announcement && p.Target != ch.actorKey):
+	case ch.TargetRole == "" && onlyReads && p.Target != ch.actorKey:
 		return policy.Invalid("guests cannot add members").WithCode(errcode.NotForGuests)
 	case ch.TargetRole == "" && ch.Announcement && p.newRole(ch) != RoleGuest && !actor.Manages():
 		return policy.Invalid("only owners/admins may let someone post in an announcement channel").
@@ -124,6 +125,8 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 		return policy.Invalid("only owners/admins may make others owners/admins").WithCode(errcode.ChannelAdminRequired)
 	case ch.TargetRole == "":
 		return p.authorizeRole(ch)
+	case !p.changes(ch) && onlyReads: // the command would be stored in the channel
+		return policy.ReadOnly
 	case !p.changes(ch):
 		return policy.Verdict{}
 	case !actor.Manages():
