@@ -34,12 +34,13 @@ var sampleWildcards = strings.NewReplacer(
 )
 
 var sampleBodies = map[*api.Route]string{
-	api.CreateBot.Route:      `{"name":"Deploy"}`,
-	api.CreateBotToken.Route: `{"name":"ci"}`,
-	api.CreateGroup.Route:    `{"handle":"design"}`,
-	api.SetProvider.Route:    `{"issuer":"https://id.example","client_id":"a","client_secret":"b","admit_all":true}`,
-	api.Offboard.Route:       `{"pubkeys":["` + strings.Repeat("a", 64) + `"]}`,
-	api.Manage.Route:         `{"method":"listbannedpubkeys","params":[]}`,
+	api.CreateBot.Route:        `{"name":"Deploy"}`,
+	api.CreateBotToken.Route:   `{"name":"ci"}`,
+	api.CreateGroup.Route:      `{"handle":"design"}`,
+	api.SetProvider.Route:      `{"issuer":"https://id.example","client_id":"a","client_secret":"b","admit_all":true}`,
+	api.Offboard.Route:         `{"pubkeys":["` + strings.Repeat("a", 64) + `"]}`,
+	api.Manage.Route:           `{"method":"listbannedpubkeys","params":[]}`,
+	api.RevokeInviteLink.Route: `{"code":"unknown"}`,
 }
 
 // sendSample calls a route with a valid input and the named key, and returns the relay's refusal.
