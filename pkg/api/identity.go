@@ -50,7 +50,7 @@ type EarlierProfile struct {
 // EarlierDataQuery is the request of [ListEarlierData].
 type EarlierDataQuery struct {
 	// Kind must be replaceable or addressable, such as 30300 for saved messages.
-	Kind nostr.Kind `json:"-" query:"kind"`
+	Kind int `json:"-" query:"kind"`
 	// After is the previous page's Next.
 	After string `json:"-" query:"after"`
 }

@@ -189,7 +189,7 @@ func (c *Client) FinishSaved(ctx context.Context, prefix string) (Receipt, error
 // RecoverSaved copies the saved items that the user's earlier keys in escrow have not completed, and returns their
 // number. It skips those that it has copied before.
 func (c *Client) RecoverSaved(ctx context.Context) (copied int, err error) {
-	query := api.EarlierDataQuery{Kind: nostr.KindReminder}
+	query := api.EarlierDataQuery{Kind: int(nostr.KindReminder)}
 	for more := true; more; more = query.After != "" {
 		page, err := api.ListEarlierData.Call(ctx, c, query)
 		if err != nil {

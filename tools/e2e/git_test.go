@@ -133,7 +133,7 @@ func TestGit(t *testing.T) {
 		}
 		created, local := outsider.MustPublish(tags...), gittest.Init(t)
 		mustCommand(t, alice, nostr.KindRemoveUser, dev, pTag("outsider"))
-		outsider.MustPublish(tags[0], tags[1], nostrtest.CreatedAt(created.CreatedAt+1))
+		requireRejection(t, outsider, "was not found", tags[0], tags[1], nostrtest.CreatedAt(created.CreatedAt+1))
 		local.Commit("main", "", 1)
 		local.Git("push", remote("outsider"), "main")
 		local.Fails("not found", "fetch", remote("alice"))

@@ -126,7 +126,7 @@ var events = map[string]event{
 	"comment":            {kind: nostr.KindComment, author: "member"},
 	"orphan":             {kind: nostr.KindComment, author: "member", orphan: true},
 	"deletion":           {kind: nostr.KindDeletion, author: "member"},
-	"confined deletion":  {kind: nostr.KindDeletion, author: "member", readers: []string{"member", "admin"}},
+	"confined deletion":  {kind: nostr.KindDeletion, author: "member", readers: []string{"member", "guest"}},
 	"older note":         {kind: nostr.KindText, author: "member", age: 1},
 	"direct message":     {kind: nostr.KindDirectMessage, author: "admin", to: []string{"guest", "banned admin"}},
 	"message to ghost":   {kind: nostr.KindDirectMessage, author: "admin", to: []string{"vanished"}, age: 1},
@@ -458,7 +458,7 @@ func (r reader) seesChannel(h string) bool {
 func (r reader) seesChannelOf(e event) bool { return e.channel == "" || r.seesChannel(e.channel) }
 
 func (r reader) inGuestScope(e event) bool {
-	return e.channel != "" || r.hasKey(func(user string) bool {
+	return e.channel != "" || e.orphan || e.readers != nil || r.hasKey(func(user string) bool {
 		return !r.isGuest(user) || access.GuestReads(e.kind, user == e.author, r.sharesChannel(user, e.author))
 	})
 }

@@ -77,10 +77,11 @@ var (
         WHERE ch.h = ANY (@channels::text[]) AND ` + ReadableChannel + `)`
 
 	// InGuestScope is true unless the reader is a guest and e is an event outside any channel that
-	// guests cannot read. It leaves private kinds to InAudience. Its Go form is [GuestReads].
+	// guests cannot read. It leaves private kinds and [Confined] events to InAudience.
+	// Its Go form is [GuestReads].
 	InGuestScope = `(NOT ` + readerGuest + ` OR e.channel_id IS NOT NULL
         OR e.pubkey = ANY (` + readerKeys + `)
-        OR e.kind = ANY (` + kindsWhere(kind.Readers.IsPrivate) + `)
+        OR e.kind = ANY (` + kindsWhere(kind.Readers.IsPrivate) + `) OR ` + Confined("e") + `
         OR e.kind = ANY (` + kindArray(profileKinds) + `)
             AND ARRAY(SELECT unnest(` + channelsOf("@community", "own.key") + `)
                 FROM unnest(` + readerKeys + `) AS own (key)) && ` + channelsOf("@community", "e.pubkey") + `)`

@@ -123,7 +123,8 @@ func (f *feed) authorizeOnce(ctx context.Context, t *access.Topic, e *event, mat
 // recipient could read its private events by adding an unrelated key.
 func (e *event) permits(permissions []*access.Permission) bool {
 	for _, p := range permissions {
-		hidden := p.IsGuest() && e.header.GetChannel() == "" && !rules.GuestReads(e.Kind, p.Key() == e.subject, p.IsPeer())
+		hidden := p.IsGuest() && e.header.GetChannel() == "" && len(e.header.GetReaders()) == 0 &&
+			!rules.GuestReads(e.Kind, p.Key() == e.subject, p.IsPeer())
 		if !hidden && p.Allows(e.versions) && (e.audience.IsPublic() || e.audience.Has(p.Key(), p.IsModerator())) {
 			return true
 		}

@@ -112,3 +112,16 @@ func TestGroups_LostClaimTakesEffectWithTheSignIn(t *testing.T) {
 	f.SendNotifications()
 	require.Equal(t, [2]int{1, 1}, f.notified(nostr.KindMemberRemoved))
 }
+
+func TestGroups_SelfAddedModeratorLeavesAChannelThatBecomesPrivate(t *testing.T) {
+	t.Parallel()
+	f := newGroupFixture(t)
+	f.MustSend("lead", nostr.KindEditMetadata, studio, nostrtest.Tag("visibility", "open"))
+	f.link(design)
+	f.add(design, "admin", "ann")
+	require.Equal(t, 2, f.fromGroup())
+	f.MustSend("lead", nostr.KindEditMetadata, studio, nostrtest.Tag("private"))
+	require.Equal(t, policy.NotChannelMember, f.Submit(f.Chat("admin", studio, "still here?")))
+	f.SettleGroups()
+	f.requireMembers("lead", "ann")
+}

@@ -52,11 +52,12 @@ ORDER BY e.ord FETCH FIRST (@limit) ROWS WITH TIES`, stmt.Uses("events_author_ki
 func (s *Store) earlierData(
 	ctx context.Context, c httpapi.Caller, in api.EarlierDataQuery,
 ) (page api.EarlierDataPage, err error) {
+	kind := nostr.Kind(in.Kind)
 	after, err := strconv.ParseInt(cmp.Or(in.After, "-1"), 10, 64)
 	switch {
 	case err != nil:
 		return page, fault.New(fault.Invalid, "after must be the previous page's next")
-	case !in.Kind.IsReplaceable() && !in.Kind.IsAddressable():
+	case int(kind) != in.Kind, !kind.IsReplaceable() && !kind.IsAddressable():
 		return page, fault.New(fault.Invalid, "kind must be replaceable or addressable")
 	}
 	err = s.db.Precheck(ctx, c.Community, c.PubKey, func(r txn.Reader) error {
@@ -66,7 +67,7 @@ func (s *Store) earlierData(
 			return err
 		}
 		rows, err := sqlEarlierData(earlierDataArgs{
-			Community: r.Community, Keys: slices.Collect(maps.Keys(keys)), Kind: in.Kind, After: after,
+			Community: r.Community, Keys: slices.Collect(maps.Keys(keys)), Kind: kind, After: after,
 			Limit: earlierDataPage,
 		}).All(ctx, r.Conn)
 		if err != nil {

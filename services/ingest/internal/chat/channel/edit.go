@@ -215,6 +215,7 @@ func saveChanges(ctx context.Context, tx *txn.Tx, before, ch *Channel) error {
 		if err := removeBanned(ctx, tx, ch); err != nil {
 			return err
 		}
+		tx.Effects.Access.Privatized = true
 	}
 	if ch.Private != before.Private || ch.Archived != before.Archived || ch.Announcement != before.Announcement {
 		if err := bumpACL(ctx, tx, ch); err != nil {

@@ -257,7 +257,7 @@ func recordChange(ctx context.Context, tx *txn.Tx, action audit.Action, handle s
 	if err := queueLinked(ctx, tx, handle, list, false); err != nil {
 		return err
 	}
-	return removeNow(ctx, tx, handle, list)
+	return removeNow(ctx, tx, sqlLinkedWork(tx.Community, handle), list)
 }
 
 // queueLinked queues users, or everybody if keys is nil, in the channels that a group is linked to. removing is
@@ -286,8 +286,9 @@ func Resume(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 }
 
 // Register makes a replacement key inherit the old key's groups. The old key's rows go away with its
-// membership of the community.
+// membership of the community. It also applies the links of a channel that becomes private.
 func Register(r *command.Registry) {
+	r.OnAccessChange(removeSelfAdded)
 	r.OnReplace(func(ctx context.Context, tx *txn.Tx, k command.Replacement) error {
 		return tx.Run(ctx, "move group memberships", sqlMoveKey(tx.Community, k.Old, k.New))
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -34,6 +35,10 @@ FROM ingest.group_channels l CROSS JOIN ingest.channels_by_id($1, l.channel_id) 
 CROSS JOIN LATERAL (
     SELECT * FROM ingest.group_syncs WHERE community_id = $1 AND channel_id = l.channel_id OFFSET 0) AS s
 WHERE l.handle = $2 AND l.community_id = $1`, stmt.Uses("group_channels_handle"))
+
+var sqlChannelWork = stmt.Query2[tenant.ID, string, work](selectWork + `
+FROM ingest.channels_by_h($1, $2) AS ch CROSS JOIN LATERAL (
+    SELECT * FROM ingest.group_syncs WHERE community_id = $1 AND channel_id = ch.id OFFSET 0) AS s`)
 
 var sqlSaveRemoval = stmt.Exec[requeueArgs](`
 UPDATE ingest.group_syncs SET tally = @tally::text::jsonb, removing = @removing
@@ -100,11 +105,11 @@ func finishRemovals(ctx context.Context, tx *txn.Tx) error {
 	}
 }
 
-// removeNow takes a few users out of a group's channels, which must be queued, unless another link keeps them there.
-func removeNow(ctx context.Context, tx *txn.Tx, handle string, keys [][]byte) error {
-	queued, err := sqlLinkedWork(tx.Community, handle).All(ctx, tx.Conn)
+// removeNow takes the users keys, or else everybody, out of the queued channels whose links no longer call for them.
+func removeNow(ctx context.Context, tx *txn.Tx, channels *stmt.Rows[work], keys [][]byte) error {
+	queued, err := channels.All(ctx, tx.Conn)
 	if err != nil {
-		return fmt.Errorf("find linked channels: %w", err)
+		return fmt.Errorf("find queued channels: %w", err)
 	}
 	// The link removes them. As their own act, a removal at a sign-in would keep the invite codes that they know.
 	actor := tx.Actor
@@ -115,7 +120,7 @@ func removeNow(ctx context.Context, tx *txn.Tx, handle string, keys [][]byte) er
 		if err != nil {
 			return err
 		}
-		if _, err := p.leave(ctx, keys, len(keys)); err != nil {
+		if _, err := p.leave(ctx, keys, math.MaxInt32); err != nil {
 			return err
 		}
 		if err := p.save(ctx, sqlSaveRemoval); err != nil {
@@ -123,6 +128,15 @@ func removeNow(ctx context.Context, tx *txn.Tx, handle string, keys [][]byte) er
 		}
 	}
 	return nil
+}
+
+// removeSelfAdded removes the moderators who have entered a channel through a group while it was open. See
+// fromEntitled.
+func removeSelfAdded(ctx context.Context, tx *txn.Tx) error {
+	if !tx.Effects.Access.Privatized {
+		return nil
+	}
+	return removeNow(ctx, tx, sqlChannelWork(tx.Community, tx.Channel), nil)
 }
 
 func openPage(ctx context.Context, tx *txn.Tx, w work) (p *page, err error) {

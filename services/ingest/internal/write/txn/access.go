@@ -31,6 +31,8 @@ type AccessChange struct {
 	Community bool
 	// Channels holds the database keys of the affected channels.
 	Channels []int64
+	// Privatized is true if the Tx has made its channel private.
+	Privatized bool
 	// Guests holds the keys that have become guests, and so no longer see every open channel.
 	Guests [][]byte
 
