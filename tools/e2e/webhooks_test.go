@@ -290,8 +290,9 @@ func testWebhookVanish(f *webhookFixture) {
 	f.create("member")
 	f.member.MustPublish(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS"))
 	jobtest.Eventually(f, func() bool {
-		return f.sql(`SELECT FROM workflow.webhooks WHERE id = $1`, f.webhook.ID) == 0
+		return f.sql(`SELECT FROM workflow.webhooks WHERE id = $1 AND made_by = 'removed'`, f.webhook.ID) == 1
 	}, time.Minute, 50*time.Millisecond)
+	require.Regexp(f, "^404 ", f.request(f.path(), `{"text":"hi"}`), "it stays for an admin to resume, and is stopped")
 	require.Equal(f, "200 ok", f.request(kept, `{"text":"hi"}`))
 }
 
