@@ -68,8 +68,7 @@ func testReminders(t *testing.T, c *e2e.Cluster) {
 		s.RequireEmpty()
 	}
 
-	// Other users cannot see reminders on any read path.
-	require.Equal(t, deletion, bobs.Next())
+	// Other users cannot see reminders, or their deletion, on any read path.
 	bobs.RequireEmpty()
 	for name, f := range map[string]nostr.Filter{
 		"by id": {IDs: []nostr.ID{tea.ID}}, "by author": byAuthor(user(t, "alice")),

@@ -40,7 +40,14 @@ var sqlChannelWork = stmt.Query2[tenant.ID, string, work](selectWork + `
 FROM ingest.channels_by_h($1, $2) AS ch CROSS JOIN LATERAL (
     SELECT * FROM ingest.group_syncs WHERE community_id = $1 AND channel_id = ch.id OFFSET 0) AS s`)
 
-var sqlSaveRemoval = stmt.Exec[requeueArgs](`
+type saveRemovalArgs struct {
+	Community tenant.ID
+	ChannelID int64
+	Tally     string
+	Removing  bool
+}
+
+var sqlSaveRemoval = stmt.Exec[saveRemovalArgs](`
 UPDATE ingest.group_syncs SET tally = @tally::text::jsonb, removing = @removing
 WHERE community_id = @community AND channel_id = @channel_id`)
 
@@ -89,7 +96,7 @@ func removeNext(ctx context.Context, tx *txn.Tx) (bool, error) {
 		}
 		p.Removing = ended == room
 		room -= ended
-		if err := p.save(ctx, sqlSaveRemoval); err != nil {
+		if err := p.saveRemoval(ctx); err != nil {
 			return false, err
 		}
 	}
@@ -123,7 +130,7 @@ func removeNow(ctx context.Context, tx *txn.Tx, channels *stmt.Rows[work], keys 
 		if _, err := p.leave(ctx, keys, math.MaxInt32); err != nil {
 			return err
 		}
-		if err := p.save(ctx, sqlSaveRemoval); err != nil {
+		if err := p.saveRemoval(ctx); err != nil {
 			return err
 		}
 	}
@@ -148,13 +155,24 @@ func openPage(ctx context.Context, tx *txn.Tx, w work) (p *page, err error) {
 	return p, err
 }
 
-// save stores what remains to be done in the channel.
-func (p *page) save(ctx context.Context, statement func(requeueArgs) stmt.Command) error {
+// saveRemoval stores the progress of a removal. The channel keeps its place in the queue.
+func (p *page) saveRemoval(ctx context.Context) error {
 	text, err := json.Marshal(p.tally)
 	if err != nil {
 		return fmt.Errorf("encode tally: %w", err)
 	}
-	return p.tx.Run(ctx, "queue channel", statement(requeueArgs{
+	return p.tx.Run(ctx, "save removal", sqlSaveRemoval(saveRemovalArgs{
+		Community: p.tx.Community, ChannelID: p.ch.ID, Tally: string(text), Removing: p.Removing,
+	}))
+}
+
+// requeue stores what remains to be done in a channel that was taken from the queue.
+func (p *page) requeue(ctx context.Context) error {
+	text, err := json.Marshal(p.tally)
+	if err != nil {
+		return fmt.Errorf("encode tally: %w", err)
+	}
+	return p.tx.Run(ctx, "queue channel", sqlRequeue(requeueArgs{
 		Community: p.tx.Community, ChannelID: p.ch.ID, Keys: p.PubKeys, LastKey: p.LastKey, Tally: string(text),
 		Removing: p.Removing,
 	}))

@@ -252,7 +252,7 @@ func (p *page) apply(ctx context.Context) error {
 	if err := channel.Notify(ctx, p.tx, p.ch, p.joined, nil); err != nil || !more {
 		return err
 	}
-	return p.save(ctx, sqlRequeue)
+	return p.requeue(ctx)
 }
 
 // join adds those of the queued users, and of the pass's next ones, whom the links call for. It adds nobody to an
