@@ -307,6 +307,16 @@ var schemaProbes = []probe{
 		want:  func(c *community, _, name string) any { return c.isLive(events[name]) },
 	},
 	{
+		name:  "workflow.moderates",
+		query: forUsers(nothing, `workflow.moderates(mc.id, mu.key)`),
+		want: func(c *community, user, _ string) any {
+			settings := c.settings()
+			settings.Active = true
+			hasRole := c.roles[user] == "owner" || c.roles[user] == "admin"
+			return hasRole && c.user(user).Admitted(settings) && c.timedOutUntil(user) == 0
+		},
+	},
+	{
 		name:  "workflow.community_role",
 		query: forUsers(nothing, `workflow.community_role(mc.id, mu.key)`),
 		want: func(c *community, user, _ string) any {

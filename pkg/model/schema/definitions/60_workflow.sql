@@ -214,8 +214,8 @@ RETURN EXISTS (SELECT FROM workflow.runs WHERE definition = definition_key AND c
 -- Returns the weight of a person's unfinished runs.
 CREATE OR REPLACE FUNCTION workflow.stored_weight(community bigint, person_key bytea) RETURNS bigint
 LANGUAGE sql STABLE
-RETURN (SELECT coalesce(sum(weight), 0) FROM workflow.runs
-    WHERE person = person_key AND community_id = community AND num_nulls(completed_at) = 1);
+RETURN (SELECT coalesce(sum(weight), 0) FROM workflow.runs r
+    WHERE r.person = person_key AND r.community_id = community AND num_nulls(r.completed_at) = 1);
 
 -- Every secret, and every signing key with an empty name and origin. escrow_id is the ID of the escrow secret that has
 -- encrypted the value, or NULL if the value is in clear text.
