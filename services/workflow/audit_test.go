@@ -1,6 +1,7 @@
 package workflow_test
 
 import (
+	"context"
 	"encoding/json"
 	"log/slog"
 	"net/http/httptest"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -18,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
 	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
@@ -46,7 +49,10 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 	notifier, err := notify.New(notify.Config{}, notify.Deps{DB: db, Log: log, Meter: noop.Meter{}})
 	require.NoError(t, err)
 	e, err := engine.New(engine.Config{MaxConcurrentRuns: 1},
-		engine.Deps{DB: db, Budget: budget.New(nil), Notify: notifier, Log: log, Meter: noop.Meter{}})
+		engine.Deps{
+			Relay: plainIngest{},
+			DB:    db, Budget: budget.New(nil), Notify: notifier, Log: log, Meter: noop.Meter{},
+		})
 	require.NoError(t, err)
 	webhooks, err := incoming.New(db, nil, budget.New(nil), noop.Meter{})
 	require.NoError(t, err)
@@ -111,4 +117,19 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 	for _, route := range apitest.Mutations(api.Workflow) {
 		require.True(t, covered[route.Pattern], "%s needs an audit action and a row in this test", route.Pattern)
 	}
+}
+
+// plainIngest has no escrow secret, and so returns workflows' secrets unchanged.
+type plainIngest struct{ ingestv1.RelayServiceClient }
+
+func (plainIngest) SealWorkflowSecret(
+	_ context.Context, req *ingestv1.SealWorkflowSecretRequest, _ ...grpc.CallOption,
+) (*ingestv1.SealWorkflowSecretResponse, error) {
+	return &ingestv1.SealWorkflowSecretResponse{Value: req.GetSecret().GetValue()}, nil
+}
+
+func (plainIngest) OpenWorkflowSecrets(
+	_ context.Context, req *ingestv1.OpenWorkflowSecretsRequest, _ ...grpc.CallOption,
+) (*ingestv1.OpenWorkflowSecretsResponse, error) {
+	return &ingestv1.OpenWorkflowSecretsResponse{Secrets: req.GetSecrets()}, nil
 }
