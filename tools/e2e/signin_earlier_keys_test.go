@@ -92,6 +92,8 @@ func keepsConversationsInMove(co *company) {
 		conversations[text] = co.tellOwner(by, text)
 	}
 	co.mustMove(first, "ada")
+	require.EqualValues(co, 1, co.count(`SELECT FROM commitlog.journal
+WHERE community_id = @community AND act ->> 'kind' = 'merge'`), "a restore must know both keys")
 
 	channels, err := co.as(first).Channels(co.Context())
 	require.NoError(co, err)

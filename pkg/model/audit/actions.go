@@ -129,7 +129,7 @@ var (
 	PersonProvisioned   = declare("person.provisioned", Activity, grants) // through SCIM, or given another external ID
 	PersonDeprovisioned = declare("person.deprovisioned", Activity, none("the person was deactivated first"))
 	PersonMoved         = declare("person.moved", Activity, from(signInChanged)) // to another issuer
-	PersonRelinked      = declare("person.relinked", Activity, none("both keys are the same person's"))
+	PersonRelinked      = declare("person.relinked", Activity, byCaller(journal.Merge))
 
 	ProviderSaved   = declare("provider.saved", Activity, from(signInChanged))
 	ProviderRemoved = declare("provider.removed", Activity, from(signInChanged))
@@ -174,7 +174,8 @@ var (
 	WebhookRevoked = declare("webhook.revoked", Administration, records(journal.RevokeWebhook))
 	WebhookRotated = declare("webhook.rotated", Administration, records(journal.RotateWebhook))
 
-	WorkflowSaved = declare("workflow.saved", Administration, byCaller(journal.PauseWorkflow, journal.RotateWorkflow))
+	WorkflowSaved = declare("workflow.saved", Administration,
+		byCaller(journal.EditWorkflow, journal.PauseWorkflow, journal.RotateWorkflow))
 
 	WorkflowDisabled      = declare("workflow.disabled", Administration, recordsIn(journal.DisableWorkflow))
 	WorkflowEnabled       = declare("workflow.enabled", Administration, reversesIn(journal.DisableWorkflow))

@@ -49,6 +49,9 @@ var (
 	// ChangeSend has no target. It is the latest change or end of any scheduled message. If a database has lost it, a
 	// restore stops the community's scheduled messages without asking.
 	ChangeSend = define("change-send", "", `false`)
+	// Merge is the move of an account from its escrowed key to the key in the value. If a database has lost it, each
+	// later act on the new key also applies to the old one.
+	Merge = define("merge", "", `false`)
 	// Reopen has no target, and is never recorded. It ends a replay by unarchiving the community.
 	Reopen = define("reopen", "", `false`)
 
@@ -120,6 +123,11 @@ var (
 	DisableWorkflow = define("disable-workflow", "disable the workflow TARGET", inForce+`EXISTS (`+running+`)`)
 	PauseWorkflow   = define("pause-workflow", "disable the workflow TARGET, which was saved as disabled",
 		inForce+`EXISTS (`+running+`)`)
+	// EditWorkflow has the latest version. An older one may send to someone whom the edit has removed.
+	EditWorkflow = define("edit-workflow", "disable the workflow TARGET, which sends data out and was edited",
+		`EXISTS (`+running+` AND EXISTS (SELECT FROM workflow.definitions saved JOIN workflow.versions v
+        ON v.definition = saved.key AND v.version = saved.version
+    WHERE saved.key = d.key AND encode(v.version, 'hex') <> a.value AND v.source ~ 'send_dm|call_webhook'))`)
 	ChangeSecret = define("change-secret", "disable the workflow TARGET, whose secrets must be set again",
 		`EXISTS (`+running+` AND EXISTS (SELECT FROM workflow.secrets WHERE definition = d.key))`)
 

@@ -159,15 +159,16 @@ func (s *restore) confirmMissingJournals(ctx context.Context) error {
 
 func noJournal(c Community) string { return "the object store has no journal of " + c.Hosts[0] }
 
-// reviewEarly spares the operator the wait for the objects. They follow all rows, except in some older archives.
+// reviewEarly spares the operator the wait for the objects, which follow all rows. An older archive's rows must be
+// converted first.
 func (s *restore) reviewEarly(ctx context.Context) error {
-	if s.archive.Schema < journalSchema {
+	if s.converts {
 		return nil
 	}
 	return s.review(ctx)
 }
 
-// review asks about the journals, once. Call it when all rows have been loaded.
+// review asks about the journals, once. Call it when all rows have been loaded and converted.
 func (s *restore) review(ctx context.Context) (err error) {
 	if len(s.unreviewed) > 0 {
 		s.lost, err = s.decide(ctx, s.tx, s.archive.Replay, s.unreviewed)
@@ -218,7 +219,7 @@ func (r *Relay) findLost(ctx context.Context, tx pgx.Tx, p *Replay, lost *lostAc
 		return err
 	}
 	r.readRecords(ctx, secret, keys, lost)
-	for _, a := range lost.acts {
+	for _, a := range followMerges(lost.acts) {
 		change := Change{Act: a, Host: c.Hosts[0], Excepted: slices.Contains(p.Except, a.Target)}
 		switch takesAway, err := change.inspect(ctx, tx, c); {
 		case err != nil:
@@ -233,6 +234,35 @@ func (r *Relay) findLost(ctx context.Context, tx pgx.Tx, p *Replay, lost *lostAc
 		lost.changes[i].Held = (held || lost.resumeHold) && (change.Kind == journal.Erase || change.Kind == journal.Vanish)
 	}
 	return nil
+}
+
+// followMerges returns acts, which are in order of time, with a copy for the old key of each that follows a merge.
+func followMerges(acts []journal.Act) (all []journal.Act) {
+	earlier := map[string][]string{}
+	for _, a := range acts {
+		all = append(all, a)
+		if a.Kind == journal.Merge {
+			earlier[a.Value] = append(earlier[a.Value], a.Target)
+			continue
+		}
+		if a.Kind == journal.Erase || a.Kind == journal.Vanish { // these have an act for each key that they cover
+			continue
+		}
+		for _, key := range earlier[a.Target] {
+			copied := a
+			copied.Target = key
+			all = append(all, copied)
+		}
+		if a.Kind != journal.RevokeAgent {
+			continue
+		}
+		for _, key := range earlier[a.Scope] {
+			copied := a
+			copied.Scope = key
+			all = append(all, copied)
+		}
+	}
+	return all
 }
 
 // inspect sets c.Name, and reports whether repeating the act would take anything away in the community.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/journal"
+	"github.com/apiary-relay/apiary/pkg/model/schema"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
@@ -144,6 +145,7 @@ type restore struct {
 	targets map[string]Community // by the UUID in the archive
 	added   []string             // see sqlAddConsumers
 
+	converts   bool        // whether the archive's rows need a conversion
 	unreviewed []Community // those that have a journal
 	lost       []*lostActs
 }
@@ -254,10 +256,8 @@ func (s *restore) run(ctx context.Context) error {
 			s.Warnf("skipping the relay-wide audit log, because this relay has its own")
 		}
 	}
+	s.converts = len(schema.Conversions(s.archive.Schema)) > 0
 	if err := s.archive.walk(func(e entry) error { return s.visit(ctx, e) }); err != nil {
-		return err
-	}
-	if err := s.review(ctx); err != nil {
 		return err
 	}
 	for original, c := range s.targets {
@@ -296,6 +296,9 @@ func (s *restore) run(ctx context.Context) error {
 		if tag.RowsAffected() > 0 {
 			s.Warnf("the retention policy of %s applies again in 24 hours", c.Hosts[0])
 		}
+	}
+	if err := s.review(ctx); err != nil {
+		return err
 	}
 	if err := s.adoptKeys(ctx); err != nil {
 		return err

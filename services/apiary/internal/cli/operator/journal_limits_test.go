@@ -7,11 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/journal"
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
@@ -69,6 +72,37 @@ func TestRestore_KeepsClosedWhatWasClosedSinceTheBackup(t *testing.T) {
 	require.Zero(t, next.count(`workflow.live_definitions`))
 	require.Zero(t, next.count(`media.repositories WHERE orphaned_at IS NULL`))
 	next.operate("transfer " + teamHost + " " + hexKey("bob"))
+}
+
+func TestRestore_FollowsMergesAndWorkflowEdits(t *testing.T) {
+	t.Parallel()
+	s := newJournalSite(t)
+	ctx := t.Context()
+	const head = "name: hook\ntrigger: {on: webhook}\nsteps: "
+	apply := func(step string) {
+		_, err := s.as("alice").ApplyWorkflow(ctx, "plans", head+step, sdk.ApplyOptions{})
+		require.NoError(t, err)
+	}
+	apply(`[{id: tell, action: send_dm, to: "` + hexKey("carol") + `", text: hello}]`)
+	s.backUp()
+
+	apply(`[{id: say, action: send_message, text: hello}]`)
+	var community tenant.ID // this relay has no company sign-in, whose tests check that a merge is recorded
+	require.NoError(t, s.db.QueryRow(ctx, `SELECT community_id FROM ingest.community_hosts WHERE host = $1`,
+		teamHost).Scan(&community))
+	merge := journal.Act{Kind: journal.Merge, Target: hexKey("bob"), Value: hexKey("bob's own")}
+	_, err := commitlog.Journal(community, merge).Exec(ctx, s.db)
+	require.NoError(t, err)
+	s.operate("member-add " + teamHost + " " + merge.Value)
+	s.operate("offboard " + teamHost + " " + merge.Value + " --yes")
+
+	next := s.lose()
+	next.mustRestore(JournalFlags{Journal: answerApply})
+	next.serve()
+	next.awaitReplay()
+	require.Eventually(t, func() bool { return next.reads(next.as("carol")) }, time.Minute, 200*time.Millisecond)
+	assert.False(t, next.reads(next.as("bob")))
+	assert.Equal(t, 1, next.count(`workflow.definitions WHERE suspended`))
 }
 
 func TestJournal_FindsNothingToTakeFromAnEmptyCommunity(t *testing.T) {

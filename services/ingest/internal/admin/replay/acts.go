@@ -117,6 +117,7 @@ func (r Replayer) Repeaters() map[journal.Kind]Repeater {
 		journal.DeleteWorkflow:  onWorkflow(sqlExpireWorkflow),
 		journal.DisableWorkflow: disableWorkflow,
 		journal.PauseWorkflow:   disableWorkflow,
+		journal.EditWorkflow:    disableWorkflow,
 		journal.ChangeSecret:    disableWorkflow,
 
 		journal.DeleteRepository: onTarget(repos.Trash),

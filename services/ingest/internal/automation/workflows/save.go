@@ -272,6 +272,7 @@ func (s save) command() string {
 // store writes the definition, whose event is ev, under the given key.
 func (s save) store(ctx context.Context, tx *txn.Tx, ev *nostr.Event, key uuid.UUID, channel int64, k secrets) error {
 	acts := []journal.Act{
+		{Kind: journal.EditWorkflow, Target: s.id.String(), Scope: tx.Channel, Value: ev.ID.String()},
 		{Kind: journal.PauseWorkflow, Target: s.id.String(), Scope: tx.Channel, Reversed: s.definition.Enabled},
 	}
 	if ev.Tags.Count("rotate-secrets") > 0 {

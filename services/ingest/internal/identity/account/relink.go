@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/audit"
+	"github.com/apiary-relay/apiary/pkg/model/journal"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
@@ -82,6 +83,10 @@ func (s *Store) relink(ctx context.Context, tx *txn.Tx, p *Person, l Login) erro
 	tx.Actor = p.PubKey
 	tx.Audit(audit.PersonRelinked, p.object().With("previous_key", previous.PubKey.String()))
 	if err := detach(ctx, tx, p.PubKey, p.Issuer); err != nil || !previous.Escrowed {
+		return err
+	}
+	merge := journal.Act{Kind: journal.Merge, Target: previous.PubKey.String(), Value: p.PubKey.String()}
+	if err := tx.Journal(ctx, merge); err != nil {
 		return err
 	}
 	return s.onMerge(ctx, tx, Move{From: previous.PubKey, To: p.PubKey})
