@@ -87,7 +87,12 @@ func testUnauthorizedDeletion(t *testing.T, c *e2e.Cluster) {
 		require.Empty(t, alice.Query(withIDs(request)))
 	}
 	require.True(t, alice.Publish(missing).OK)
-	require.Equal(t, missing.ID, live.Next().ID, "no deletion was delivered")
+	for _, deleted := range []*nostr.Event{first, second} {
+		notice := live.Next()
+		require.NotEqual(t, deleted.PubKey, notice.PubKey, "the relay signs for what it has deleted")
+		require.Equal(t, nostr.Tags{{"e", deleted.ID.String()}, {"k", "9"}, {"h", open}}, notice.Tags)
+	}
+	require.Equal(t, missing.ID, live.Next().ID, "no request was delivered")
 	require.Len(t, alice.Query(withIDs(visible, hidden, missing)), 3)
 	require.Empty(t, alice.Query(withIDs(first, second)))
 }
