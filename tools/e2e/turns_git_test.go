@@ -141,9 +141,13 @@ func testAskersPushRights(t *testing.T, h hosting) {
 	w := newWorkshop(h)
 	stranger := h.ask(h.person("carol"), w.agent, "dev")
 	w.local.Fails("the person who asked may not push", w.pushFix(stranger)...)
-	demoted := h.ask(w.bob, w.agent, "dev")
+	removed := h.ask(w.bob, w.agent, "dev")
+	h.publish(w.alice, sdk.RemoveMember("dev", w.bob.api.PubKey()))
+	w.local.Fails("the person who asked may not push", w.pushFix(removed)...)
+
+	// A guest may not ask, so the turn ends and its token stops working.
 	h.publish(w.alice, sdk.AddMember("dev", w.bob.api.PubKey(), "guest"))
-	w.local.Fails("the person who asked may not push", w.pushFix(demoted)...)
+	w.local.Fails("could not read Username", w.pushFix(removed)...)
 }
 
 func testForeignPush(t *testing.T, h hosting) {
