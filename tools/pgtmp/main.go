@@ -27,8 +27,9 @@ import (
 const (
 	envURL   = "APIARY_TEST_POSTGRES"
 	envMajor = "APIARY_TEST_POSTGRES_MAJOR"
-	// maxConns allows several test packages to run concurrently.
-	maxConns = 500
+	// maxConns allows several test packages to run concurrently. -parallel does not limit the clusters of tools/e2e,
+	// because a test keeps its cluster while its subtests wait for their turn. About 25 of them have used up 500.
+	maxConns = 1000
 	// stopTimeout limits Postgres's fast shutdown, after which it is stopped immediately.
 	stopTimeout = 10 * time.Second
 	// killAfter is the command's grace period after a signal.
