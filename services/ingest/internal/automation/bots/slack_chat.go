@@ -64,9 +64,19 @@ func (c *slackCall) publish(ctx context.Context, ev *nostr.Event, extra ...nostr
 	message, err := c.write(ctx, c.caller.Community, ev, request, &c.result)
 	if repeated, ok := errors.AsType[*credential.RepeatedError](err); ok {
 		ev.ID = repeated.First
-		return "", nil
+		return "", c.checkFirst(ctx, repeated.First)
 	}
 	return message, err
+}
+
+// checkFirst refuses a repeated request if its message was deleted, because the caller could not use that ts.
+func (c *slackCall) checkFirst(ctx context.Context, first nostr.ID) error {
+	err := c.read(ctx, func(r txn.Reader) error { return checkPosted(ctx, r, first) })
+	if errors.Is(err, errNotPosted) {
+		return refuse("message_not_found",
+			"this request has already posted a message, which was deleted; use another idempotency key to post it again")
+	}
+	return err
 }
 
 // rootOf returns the root of the thread of the message with the given ts in ch. If there is no such message, the

@@ -7,12 +7,9 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/api/errcode"
-	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
-	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
 )
@@ -37,13 +34,6 @@ INSERT INTO ingest.message_requests AS r (community_id, key, event_id, expires_a
 VALUES (@community, @key, @event, now() + @window::interval)
 ON CONFLICT (community_id, key) DO UPDATE SET event_id = r.event_id
 RETURNING event_id`)
-
-var sqlMessageExists = stmt.Query2[tenant.ID, nostr.ID, bool](`
-SELECT EXISTS (SELECT FROM ingest.events_by_id($1, $2) AS e WHERE ` + access.Live("$1", "e", access.DatabaseTime) + `)`)
-
-var errFirstDeleted = fault.New(fault.NotFound,
-	"this request has already posted a message, which was deleted; use another idempotency key to post it again").
-	WithCode(errcode.TargetEventNotFound)
 
 var sqlPruneRequests = stmt.Exec2[clock.Time, int](`
 DELETE FROM ingest.message_requests WHERE ctid = ANY (ARRAY(
@@ -90,7 +80,7 @@ func (q *Request) Complete(ev *nostr.Event) {
 }
 
 // Record uses up the request's key. It must run in the transaction that stores ev, so that a failed request can be
-// retried. If the key belongs to another message, Record returns a *RepeatedError, or a fault if that was deleted.
+// retried. If the key belongs to another message, Record returns a *RepeatedError.
 func (q *Request) Record(ctx context.Context, tx *txn.Tx, ev *nostr.Event) error {
 	if q == nil {
 		return nil
@@ -104,12 +94,6 @@ func (q *Request) Record(ctx context.Context, tx *txn.Tx, ev *nostr.Event) error
 	}
 	if first == ev.ID {
 		return nil
-	}
-	switch exists, err := sqlMessageExists(tx.Community, first).One(ctx, tx.Conn); {
-	case err != nil:
-		return fmt.Errorf("find the first message: %w", err)
-	case !exists:
-		return errFirstDeleted
 	}
 	return &RepeatedError{First: first}
 }
