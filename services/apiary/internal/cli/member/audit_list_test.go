@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -51,7 +50,7 @@ func TestListAudit_FollowResumesAfterFailedPage(t *testing.T) {
 
 	var stdout, stderr strings.Builder
 	flags := auditFlags{Limit: 5}
-	flags.Relay, flags.Key = server.URL, filepath.Join(t.TempDir(), "key")
+	flags.Relay, flags.Key = server.URL, aliceKeyFile(t)
 	require.NoError(t, flags.print(ctx, command.Env{Out: &stdout, Err: &stderr, JSON: true}, true))
 	require.Equal(t, []string{`{"seq":0}`, `{"seq":1}`, `{"seq":2}`, `{"seq":3}`, `{"seq":5}`},
 		strings.Fields(stdout.String()))

@@ -19,6 +19,13 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
+func aliceKeyFile(t *testing.T) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "key")
+	require.NoError(t, os.WriteFile(path, []byte(nostrtest.Key("alice").Hex()), 0o600))
+	return path
+}
+
 // startRelay starts a scripted relay and returns Alice's flags for it.
 func startRelay(t *testing.T, script func(relaytest.Conn)) (flags command.RequestFlags) {
 	t.Helper()
@@ -26,8 +33,7 @@ func startRelay(t *testing.T, script func(relaytest.Conn)) (flags command.Reques
 		script(r)
 		r.Wait()
 	})
-	flags.Key, flags.Timeout = filepath.Join(t.TempDir(), "key"), time.Minute
-	require.NoError(t, os.WriteFile(flags.Key, []byte(nostrtest.Key("alice").Hex()), 0o600))
+	flags.Key, flags.Timeout = aliceKeyFile(t), time.Minute
 	return flags
 }
 

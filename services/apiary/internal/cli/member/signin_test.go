@@ -4,7 +4,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -31,7 +30,7 @@ func relayWithProvider(t *testing.T) (flags command.RequestFlags) {
 	t.Cleanup(relay.Close)
 	flags.Relay = relay.URL
 	flags.Timeout = time.Minute
-	flags.Key = filepath.Join(t.TempDir(), "key")
+	flags.Key = aliceKeyFile(t)
 	return flags
 }
 

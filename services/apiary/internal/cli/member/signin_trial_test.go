@@ -4,7 +4,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -21,7 +20,7 @@ func TestSignInTest_OpensOnlyAWebPage(t *testing.T) {
 	defer relay.Close()
 	cmd := &signInTestCmd{NoBrowser: true}
 	cmd.Relay = relay.URL
-	cmd.Key = filepath.Join(t.TempDir(), "key")
+	cmd.Key = aliceKeyFile(t)
 	err := cmd.Run(t.Context(), command.Env{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard})
 	require.ErrorContains(t, err, "invalid sign-in page")
 }
