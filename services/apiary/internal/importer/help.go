@@ -24,9 +24,12 @@ The current directory, or --work-dir, needs space for the uncompressed input plu
 func (*Slack) Help() string {
 	return `Importing a later export adds new messages, reactions, edits and channels, and files that were missing.
 It does not delete anything or change existing channels. It skips a channel that was deleted in Apiary,
-and a missing message that is older than the last complete import, because someone has removed it. To
-add an earlier range of dates, pass --backfill. It also skips a private channel that has gained members
-in Apiary, because they could not read those messages in Slack.`
+and a private channel that has gained members in Apiary, because they could not read those messages
+in Slack.
+
+It also skips a missing message that the file HOST.slack-imported-N lists, because someone has removed
+it. Without that file, it skips every missing message that is older than the newest imported one. To add
+those messages, pass --backfill.`
 }
 
 // Help implements kong.HelpProvider.
