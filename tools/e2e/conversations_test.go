@@ -164,8 +164,11 @@ func testHideAndReopen(t *testing.T, c *e2e.Cluster) {
 	hideConversation(t, alice, other.Channel)
 	requireHidden(t, s.Next(), "alice", dm.Channel, other.Channel)
 
-	// The conversation stays hidden when the other participant posts to it or reopens it.
+	// The conversation returns when the other participant posts to it, but not when they reopen it.
 	bob.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel(dm.Channel), nostrtest.Content("are you there?"))
+	requireHidden(t, s.Next(), "alice", other.Channel)
+	hideConversation(t, alice, dm.Channel)
+	requireHidden(t, s.Next(), "alice", other.Channel, dm.Channel)
 	require.Equal(t, conversation{Channel: dm.Channel}, openConversation(t, bob, "alice"))
 	require.Equal(t, conversation{Channel: other.Channel}, openConversation(t, alice, "carol"))
 	requireHidden(t, s.Next(), "alice", dm.Channel)

@@ -273,8 +273,8 @@ func TestTransfer_ClaimsImportedAuthors(t *testing.T) {
 	importChannel("plans", "stream", "old bob", "older bob", "old carol", "old kim")
 	importChannel("chat", "dm", "old bob", "old carol")
 	importChannel("other", "dm", "old admin", "old kim")
-	require.Equal(t, nostr.Tags{{"d", "plans"}, {"p", hexKey("carol"), "", "member"}},
-		f.stored(nostr.KindChannelMembers, "plans", "d")[0].Tags, "unclaimed authors are not listed")
+	require.Equal(t, []nostr.Tag{{"p", hexKey("carol"), "", "member"}},
+		slices.Collect(f.stored(nostr.KindChannelMembers, "plans", "d")[0].Tags.All("p")), "unclaimed authors are not listed")
 	require.Equal(t, policy.Banned, f.post("old bob", "plans"))
 	message := f.Chat("old bob", "plans", "from the archive")
 	message.Import = &policy.Import{AnyChannel: true}

@@ -45,7 +45,7 @@ var inertColumns = map[string][]string{
 	"belongs to the community or the relay, whoever set it up": {
 		"ingest.communities index_salt last_listed operator_key", "ingest.relay_keys", "ingest.escrow_secrets",
 		"ingest.operator_keys", "public.apiary_retired_service_keys",
-		"ingest.channels created_by participants last_listed", "ingest.group_channels created_by",
+		"ingest.channels created_by source_creator participants last_listed", "ingest.group_channels created_by",
 		"ingest.identity_providers client_secret exempt_key groups_set_by test_answer", "ingest.scim_members added_by",
 		"media.repositories announcement pusher state_key", "ingest.bots pubkey sealed_key",
 	},

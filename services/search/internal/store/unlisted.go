@@ -30,8 +30,9 @@ func stateOf(kind string) string {
 
 // A list omits the members beyond its end, and those who joined while its next version is due.
 var sqlUnlisted = stmt.Query[struct{ access.Reader }, Unlisted](access.ReaderCTE+`
-SELECT ch.h AS channel, ch.member, ch.type, ch.labels, ch.created_by AS creator, state.pubkey AS signer FROM (
-    SELECT ch.id, ch.h, ch.type, ch.labels, ch.created_by, m.pubkey AS member
+SELECT ch.h AS channel, ch.member, ch.type, ch.labels, ch.creator, state.pubkey AS signer FROM (
+    SELECT ch.id, ch.h, ch.type, ch.labels, coalesce(ch.source_creator, ch.created_by) AS creator,
+        m.pubkey AS member
     FROM (SELECT unnest(keys) AS key FROM reader) AS own
     CROSS JOIN LATERAL (
         SELECT * FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = own.key OFFSET 0

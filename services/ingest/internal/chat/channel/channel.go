@@ -29,7 +29,7 @@ SELECT id, acl_version, name, about, picture, banner, topic, purpose, type, visi
     coalesce(ttl_seconds, 0) AS ttl,
     previous_required, archived_at IS NOT NULL AS archived, ttl_deadline, restricted, closed,
     announcement, ` + isDefault + ` AS default,
-    labels, created_by AS creator, created_at,
+    labels, coalesce(source_creator, created_by) AS creator, created_at,
     deleted_at IS NOT NULL AS deleted
 FROM ingest.channels WHERE community_id = $1 AND h = $2`)
 
@@ -139,7 +139,7 @@ type Channel struct {
 	// ID is the database key.
 	ID       int64
 	Archived bool
-	// Creator never changes. For an imported channel, it is the Origin, which is nobody's key.
+	// Creator never changes. If an import did not name one, it is the Origin, which is nobody's key.
 	Creator   nostr.PubKey
 	CreatedAt time.Time
 	// Default is true if the community's default_channels names the channel.

@@ -5,6 +5,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"slices"
+	"strconv"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
@@ -19,13 +21,18 @@ type importChannelArgs struct {
 	H            string
 	Type         Type
 	Participants []byte
-	Creator      []byte
+	Origin       []byte
+	// Creator and CreatedAt are nil if the source does not have them.
+	Creator   []byte
+	CreatedAt *time.Time
 }
 
-// sqlImportChannel inserts nothing if the participants already have a conversation.
+// sqlImportChannel inserts nothing if the participants already have a conversation. The fraction of a second gives a
+// channel that is imported again another access.Fingerprint.
 var sqlImportChannel = stmt.Exec[importChannelArgs](`
-INSERT INTO ingest.channels (community_id, h, type, participants, created_by) VALUES (@community, @h, @type,
-    @participants, @creator)
+INSERT INTO ingest.channels (community_id, h, type, participants, created_by, source_creator, created_at)
+VALUES (@community, @h, @type, @participants, @origin, @creator,
+    least(@created_at::timestamptz + (now() - date_trunc('second', now())), now()))
 ON CONFLICT DO NOTHING`)
 
 var sqlHasOtherMembers = stmt.Query3[tenant.ID, int64, [][]byte, bool](`
@@ -38,11 +45,13 @@ var InTrash = policy.Restricted(`the channel was deleted here; see "apiary commu
 
 // Source is a channel as another relay's state events describe it.
 type Source struct {
-	spec     Spec
-	h        string
-	archived bool
-	signer   nostr.PubKey
-	members  map[nostr.PubKey]Role
+	spec      Spec
+	h         string
+	archived  bool
+	signer    nostr.PubKey
+	creator   []byte
+	createdAt *time.Time
+	members   map[nostr.PubKey]Role
 	// guestsPost is true if the source has no join_role. Neither Buzz nor Apiary had read-only guests before that.
 	guestsPost bool
 }
@@ -71,6 +80,7 @@ func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
 			return nil, v
 		}
 	}
+	s.parseCreation(tags)
 	fields.apply(&s.spec)
 	s.guestsPost = fields.Announcement == nil
 	set(&s.archived, fields.Archived)
@@ -96,6 +106,18 @@ func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
 		return nil, policy.Invalid("a DM must have 1 to 9 participants")
 	}
 	return s, policy.Verdict{}
+}
+
+// parseCreation reads who created the channel and when (NIP-CL). An invalid tag counts as a missing one.
+func (s *Source) parseCreation(tags nostr.Tags) {
+	creator, _ := tags.First("P")
+	if key, err := nostr.ParsePubKey(creator); err == nil {
+		s.creator = key[:]
+	}
+	created, _ := tags.First("created_at")
+	if seconds, err := strconv.ParseUint(created, 10, 32); err == nil {
+		s.createdAt = new(time.Unix(int64(seconds), 0))
+	}
 }
 
 // role maps the labels in a list entry to a role. NIP-29 lets each relay name its own roles.
@@ -165,7 +187,7 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 	}
 	args := importChannelArgs{
 		Community: tx.Community, H: s.h, Type: s.spec.Type, Participants: participants,
-		Creator: Origin(s.signer),
+		Origin: Origin(s.signer), Creator: s.creator, CreatedAt: s.createdAt,
 	}
 	if err := tx.Run(ctx, "import channel", sqlImportChannel(args)); err != nil {
 		return 0, false, err
