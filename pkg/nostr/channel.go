@@ -28,3 +28,6 @@ const RevisionTag = "expected-revision"
 
 // NoRevision is the value of RevisionTag for a channel's first canvas, or a user's first emoji set.
 const NoRevision = "none"
+
+// ChannelIDPrefix marks typed text as a channel ID, which no channel's name can make ambiguous.
+const ChannelIDPrefix = "id:"

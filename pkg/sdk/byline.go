@@ -9,12 +9,7 @@ import (
 
 // Author returns the key that signed an event. If the relay signed for a person's assistant, Author
 // returns that person.
-func Author(event *nostr.Event) nostr.PubKey {
-	if by := kind.BylineOf(event); by.Mark == kind.AssistantTag {
-		return by.Person
-	}
-	return event.PubKey
-}
+func Author(event *nostr.Event) nostr.PubKey { return kind.AuthorOf(event) }
 
 // SetByline sets Author, Webhook, Assistant and Workflow from the message's event.
 func (m *Message) SetByline(event *nostr.Event) {

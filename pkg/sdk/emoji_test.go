@@ -1,7 +1,6 @@
 package sdk
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -10,27 +9,14 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/nostr/emoji"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 )
-
-func TestCheckEmojiName_RefusesTheWebAppsStandardNames(t *testing.T) {
-	lock := repo.ReadFile(t, "services/web/package-lock.json")
-	version := regexp.MustCompile(`"node_modules/gemoji": {\s*"version": "(.*?)"`).FindSubmatch(lock)[1]
-	require.Contains(t, standardEmoji, "gemoji@"+string(version)+" ", "run: make web && pkg/sdk/emoji_names.sh")
-	require.ErrorContains(t, CheckEmojiName("white_check_mark"), "standard emoji")
-	require.NoError(t, CheckEmojiName("ship-it"))
-}
-
-func TestEmojiCodes_NeedNoLetter(t *testing.T) {
-	require.Equal(t, []string{":404:", ":-_-:", ":ship-it:"}, emojiCodes("oops:404::-_-: at 10:30:00 :ship-it:"))
-	require.Empty(t, emojiCodes("from 9:15 until 10:30:00"))
-}
 
 // serveEmoji returns Alice's client of a relay on which Bob has added the emoji.
 func serveEmoji(t *testing.T, names ...string) *Client {
 	t.Helper()
-	opts := []nostrtest.Option{nostrtest.Kind(nostr.KindEmojiSet), nostrtest.Tag("d", emojiSet)}
+	opts := []nostrtest.Option{nostrtest.Kind(nostr.KindEmojiSet), nostrtest.Tag("d", emoji.SetName)}
 	for _, name := range names {
 		opts = append(opts, nostrtest.Tag("emoji", name, "https://a.test/"+blossom.Hash{}.String()+".png"))
 	}

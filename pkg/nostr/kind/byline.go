@@ -38,3 +38,11 @@ func keyOr(text string, fallback nostr.PubKey) nostr.PubKey {
 	}
 	return fallback
 }
+
+// AuthorOf returns the key that signed an event, or the person for whose assistant the relay signed it.
+func AuthorOf(ev *nostr.Event) nostr.PubKey {
+	if by := BylineOf(ev); by.Mark == AssistantTag {
+		return by.Person
+	}
+	return ev.PubKey
+}

@@ -30,7 +30,7 @@ const (
 )
 
 // IDPrefix marks the text after it as a channel ID, which no name can make ambiguous.
-const IDPrefix = "id:"
+const IDPrefix = nostr.ChannelIDPrefix
 
 var shortID = regexp.MustCompile(`^[0-9a-f]{8,64}$`)
 

@@ -14,10 +14,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/emoji"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
-	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/text/markdown"
 	"github.com/apiary-relay/apiary/pkg/text/mrkdwn"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/events"
@@ -222,11 +222,12 @@ SELECT body FROM (
 // emojiTags returns the tags that show the community's custom emoji in content (NIP-30).
 func (c *slackCall) emojiTags(ctx context.Context, content string) (nostr.Tags, error) {
 	ev := &nostr.Event{Content: content}
-	err := sdk.TagEmojiFrom(ev, func() ([]sdk.Emoji, error) {
+	err := emoji.Tag(ev, func() ([]emoji.Emoji, error) {
 		var sets []*nostr.Event
 		err := c.read(ctx, func(r txn.Reader) error {
 			sets = nil
-			return sqlEmojiSets(r.Community, sdk.MaxEmojiSets, maxEmojiBytes).Each(ctx, r.Conn, func(body commitlog.JSON) error {
+			newest := sqlEmojiSets(r.Community, emoji.MaxSets, maxEmojiBytes)
+			return newest.Each(ctx, r.Conn, func(body commitlog.JSON) error {
 				set, err := wire.DecodeEvent(body, wire.Limits{})
 				if err == nil {
 					sets = append(sets, set)
@@ -234,7 +235,7 @@ func (c *slackCall) emojiTags(ctx context.Context, content string) (nostr.Tags, 
 				return err
 			})
 		})
-		return sdk.EmojiIn(sets, c.caller.BaseURL()), err
+		return emoji.In(sets, c.caller.BaseURL()), err
 	})
 	return ev.Tags, err
 }

@@ -16,14 +16,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/mention"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
-	"github.com/apiary-relay/apiary/pkg/sdk"
-	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
 	"github.com/apiary-relay/apiary/pkg/text/uuids"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
@@ -123,9 +122,12 @@ func compose(ctx context.Context, r txn.Reader, g *api.Grant, in api.MessageRequ
 		}
 		ch.H = h
 	case ch.Type == string(channel.Forum):
-		ev = sdk.NewForumPost(ch.H, in.Text)
+		ev = newMessage(nostr.KindForumPost, ch.H, in.Text)
 	default:
-		ev = sdk.Mention(sdk.NewMessage(ch.H, in.Text), ch.Others...)
+		ev = newMessage(nostr.KindChat, ch.H, in.Text)
+		for _, key := range ch.Others {
+			ev.Tags = append(ev.Tags, nostr.Tag{"p", key.String()})
+		}
 	}
 	if g.IsScoped() && !g.IsTurn() || !g.HasChannel(ch.H) {
 		return ev, nil // Admit tags a script's mentions
@@ -141,7 +143,7 @@ func compose(ctx context.Context, r txn.Reader, g *api.Grant, in api.MessageRequ
 // findChannel returns the only channel that has text as its ID or name. It also accepts the ID of a channel that the
 // credential cannot read, and leaves the decision about that to the commit.
 func findChannel(ctx context.Context, r txn.Reader, g *api.Grant, text string) (destination, error) {
-	id, onlyID := strings.CutPrefix(text, lookup.IDPrefix)
+	id, onlyID := strings.CutPrefix(text, nostr.ChannelIDPrefix)
 	reads := g.HasScope(api.ScopeMessagesRead)
 	onlyID = onlyID || uuids.Valid(text) || !reads
 	var found []destination
@@ -164,7 +166,8 @@ func findChannel(ctx context.Context, r txn.Reader, g *api.Grant, text string) (
 		return found[0], nil
 	case len(found) > 1:
 		return destination{}, fault.New(fault.Invalid,
-			fmt.Sprintf("%d channels match %q; use an ID, such as %s%s", len(found), text, lookup.IDPrefix, found[0].H))
+			fmt.Sprintf("%d channels match %q; use an ID, such as %s%s", len(found), text,
+				nostr.ChannelIDPrefix, found[0].H))
 	case onlyID && nostr.ValidChannelID(id):
 		return destination{H: id}, nil
 	case !reads:
@@ -192,9 +195,17 @@ func composeReply(ctx context.Context, r txn.Reader, g *api.Grant, in api.Messag
 	if !g.HasChannel(row.H) || !g.MayRead(parent.Kind) {
 		return nil, notFound
 	}
-	reply := sdk.Reply(&nostr.Event{ID: row.Root, Kind: parent.Kind, Tags: nostr.Tags{{"h", row.H}}}, in.Text)
+	reply := newMessage(nostr.KindChat, row.H, in.Text)
+	if parent.Kind == nostr.KindForumPost || parent.Kind == nostr.KindForumComment {
+		reply.Kind = nostr.KindForumComment
+	}
+	reply.Tags = append(reply.Tags, nostr.ReplyTag(row.Root.String()))
 	if row.ID == in.ReplyTo {
-		sdk.Mention(reply, sdk.Author(parent))
+		reply.Tags = append(reply.Tags, nostr.Tag{"p", kind.AuthorOf(parent).String()})
 	}
 	return reply, nil
+}
+
+func newMessage(k nostr.Kind, channel, text string) *nostr.Event {
+	return &nostr.Event{Kind: k, Tags: nostr.Tags{{"h", channel}}, Content: text}
 }
