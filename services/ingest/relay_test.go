@@ -65,7 +65,7 @@ func TestPublishAsRelay_AuthorizesAndDeduplicates(t *testing.T) {
 	resp, err := r.relay.PublishAsRelay(t.Context(),
 		&ingestv1.PublishAsRelayRequest{Community: int64(community), Drafts: []*ingestv1.RelayDraft{large}})
 	require.NoError(t, err)
-	require.Contains(t, resp.GetResults()[0].GetMessage(), "event is too large")
+	require.Contains(t, resp.GetResults()[0].GetMessage(), "event is larger than 524288 bytes")
 
 	command(nostr.KindEditMetadata, nostrtest.Tag("archived", "true"))
 	publish(policy.ChannelArchived.Reason, nostr.KindWorkflowTriggered, "", "run", "late")

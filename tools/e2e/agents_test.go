@@ -239,9 +239,10 @@ func testObserverFrames(t *testing.T, c *e2e.Cluster) {
 	require.Zero(t, owner.Count(kindAddressedTo(nostr.KindAgentFrame, bob)))
 
 	host := strings.TrimPrefix(c.Gateway(0), "ws://")
-	p := postEvent(t, c.Gateway(0), host, bot, frame(agent, bob, bot, "telemetry"))
-	require.Equal(t, http.StatusBadRequest, p.Status)
-	require.Equal(t, "invalid: kind 24200 is only accepted via WebSocket", p.Error)
+	overHTTP := agent.Sign(nostrtest.Kind(nostr.KindAgentFrame), pTag(bob), nostrtest.Tag("frame", "telemetry"),
+		nostrtest.Tag("agent", nostrtest.PubKey(bot).String()), encrypted("over HTTP"))
+	require.Equal(t, http.StatusOK, postEvent(t, c.Gateway(0), host, bot, overHTTP).Status)
+	require.Equal(t, overHTTP, atOwner.Next())
 }
 
 // Only the agent's owner can read its turn metrics, on every read path.

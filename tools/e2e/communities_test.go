@@ -129,7 +129,7 @@ func testRelayInfoIsUniform(t *testing.T, c *e2e.Cluster) {
 	// takeProfile removes and returns the fields that legitimately differ between communities.
 	takeProfile := func(doc map[string]any) map[string]any {
 		profile := map[string]any{}
-		for _, field := range []string{"name", "description", "icon", "pubkey"} {
+		for _, field := range []string{"name", "description", "icon", "pubkey", "read_state_snapshot"} {
 			profile[field] = doc[field]
 			delete(doc, field)
 		}
@@ -147,8 +147,9 @@ func testRelayInfoIsUniform(t *testing.T, c *e2e.Cluster) {
 	profileUnknown, profileArchived := takeProfile(unknown), takeProfile(archived)
 	require.Equal(t, a, profileA["name"])
 	require.Equal(t, b, profileB["name"])
-	require.Equal(t, map[string]any{"name": "", "description": "", "icon": nil, "pubkey": profileUnknown["pubkey"]},
-		profileUnknown)
+	require.Equal(t, map[string]any{
+		"name": "", "description": "", "icon": nil, "pubkey": profileUnknown["pubkey"], "read_state_snapshot": nil,
+	}, profileUnknown)
 	require.Equal(t, profileUnknown, profileArchived, "an archived community must look unknown")
 	require.Equal(t, inA, inB)
 	require.Equal(t, inA, unknown)

@@ -136,6 +136,9 @@ var forgeryTests = map[string]map[string]int{
 	"e2e.TestForgeries chat.TestJoinPolicy_RequiredToClaimInvite": {
 		"services/ingest/internal/chat/membership/invite.go": 4,
 	},
+	"chat.TestSendLater_RefusesAMessageThatItCouldNotPost": {
+		"services/ingest/internal/chat/later/later.go": 1,
+	},
 	"chat.TestJoinPolicy_BindsReceiptToCodeAndVersion": {
 		"services/ingest/internal/chat/membership/join_policy.go": 1,
 	},

@@ -61,7 +61,7 @@ type document struct {
 	Limitation    limitation        `json:"limitation"`
 	Retention     []retentionRule   `json:"retention,omitempty"`
 	SendLater     *nipsl.Descriptor `json:"send_later,omitempty"`
-	Snapshot      snapshotInfo      `json:"read_state_snapshot"`
+	Snapshot      snapshotInfo      `json:"read_state_snapshot,omitzero"`
 }
 
 // snapshotInfo advertises the filter field read_state_snapshot (NIP-RS).
@@ -126,6 +126,12 @@ func (i *Info) render(c *Community) ([]byte, error) {
 	if c.RetentionDays != retention.Forever {
 		rules = []retentionRule{{Kinds: retention.KeptRanges()}, {Time: new(c.RetentionDays * retention.Day)}}
 	}
+	var snapshot snapshotInfo
+	if c.UUID != "" { // an unknown host has no community to name
+		snapshot = snapshotInfo{
+			Version: 1, Community: c.UUID, MaxEvents: query.MaxSnapshotEvents, MaxBytes: query.MaxSnapshotBytes,
+		}
+	}
 	return json.Marshal(document{
 		Name:          c.Name,
 		Description:   c.Description,
@@ -138,9 +144,7 @@ func (i *Info) render(c *Community) ([]byte, error) {
 		Version:       i.Version,
 		Retention:     rules,
 		SendLater:     sendLater,
-		Snapshot: snapshotInfo{
-			Version: 1, Community: c.UUID, MaxEvents: query.MaxSnapshotEvents, MaxBytes: query.MaxSnapshotBytes,
-		},
+		Snapshot:      snapshot,
 		Limitation: limitation{
 			MaxMessageLength:      i.Wire.Frame,
 			MaxSubscriptions:      i.MaxSubs,
