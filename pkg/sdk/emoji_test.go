@@ -50,11 +50,12 @@ func TestCustomEmoji_OmitsStandardNames(t *testing.T) {
 }
 
 func TestTagEmoji_LimitsTheTags(t *testing.T) {
+	const limit = 50
 	var names []string
-	for i := range maxEmojiTags + 1 {
+	for i := range limit + 1 {
 		names = append(names, "bee"+strconv.Itoa(i))
 	}
 	event := &nostr.Event{Content: ":" + strings.Join(names, ": :") + ":"}
 	require.NoError(t, serveEmoji(t, names...).TagEmoji(t.Context(), event))
-	require.Len(t, event.Tags, maxEmojiTags)
+	require.Len(t, event.Tags, limit)
 }
