@@ -1810,9 +1810,14 @@ paths:
       operationId: ListWebhooks
       tags: [webhook]
       summary: Lists a channel's webhooks
-      description: 'The caller must administer the channel or the community. Caller: member.'
+      description: 'The caller must administer the channel or the community. Without a channel, it lists all webhooks for an owner or admin of the community, 200 at a time. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
-      parameters: [{name: channel, in: query, schema: {type: string}}]
+      parameters:
+        - {name: channel, in: query, schema: {type: string}}
+        - name: after
+          in: query
+          description: after is Next of the previous page.
+          schema: {type: string, format: uuid}
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/WebhookList'}}}
@@ -1838,7 +1843,7 @@ paths:
       operationId: RevokeWebhook
       tags: [webhook]
       summary: Deletes a webhook immediately and keeps its messages
-      description: 'It requires the same role as ListWebhooks. Caller: member.'
+      description: 'The caller must administer its channel or the community, and need not be able to read the channel. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: id
@@ -1875,7 +1880,7 @@ paths:
       operationId: RotateWebhook
       tags: [webhook]
       summary: Replaces a webhook's secret, and keeps its threads
-      description: 'The caller must administer the channel, and becomes the creator unless that is a bot. A session needs a recent sign-in. Caller: member.'
+      description: 'The caller must administer the channel, and becomes the creator unless that is a bot. For a bot''s webhook, an admin of the community who can read the channel will do. A session needs a recent sign-in. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: id
@@ -3201,7 +3206,7 @@ paths:
       operationId: DisableWorkflow
       tags: [workflow]
       summary: Suspends a workflow regardless of its definition
-      description: 'It requires a channel admin. Caller: member.'
+      description: 'It requires an admin of the channel or the community. The latter can disable a bot''s workflow even in a channel that they cannot read. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: id
@@ -5615,7 +5620,9 @@ components:
         id:
           type: string
           description: id is an agent's public key, a repository's name, or the id of a channel, token, webhook or workflow.
-        name: {type: string}
+        name:
+          type: string
+          description: name and channel_name are empty for a bot's webhook or workflow in a channel that the caller cannot read.
         channel_name:
           type: string
           description: channel_name is the name of the channel of a repository, webhook or workflow.
@@ -7308,6 +7315,10 @@ components:
       properties:
         id: {type: string, format: uuid}
         channel: {type: string}
+        channel_name: {type: string, description: channel_name is set only in lists.}
+        hidden:
+          type: boolean
+          description: hidden is set if the caller cannot read the channel. Then only id, creator and issued_by have values.
         name: {type: string}
         creator:
           type: string
@@ -7344,7 +7355,11 @@ components:
         webhooks:
           items: {$ref: '#/components/schemas/Webhook'}
           type: array
-          description: webhooks is sorted oldest first.
+          description: webhooks is sorted oldest first for a channel, and by ID for the community.
+        next:
+          type: string
+          format: uuid
+          description: next is set if more webhooks may follow.
       type: object
       required: [webhooks]
       description: WebhookList lists webhooks.

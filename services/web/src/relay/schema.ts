@@ -2021,7 +2021,7 @@ export interface paths {
         };
         /**
          * Lists a channel's webhooks
-         * @description The caller must administer the channel or the community. Caller: member.
+         * @description The caller must administer the channel or the community. Without a channel, it lists all webhooks for an owner or admin of the community, 200 at a time. Caller: member.
          */
         get: operations["ListWebhooks"];
         put?: never;
@@ -2048,7 +2048,7 @@ export interface paths {
         post?: never;
         /**
          * Deletes a webhook immediately and keeps its messages
-         * @description It requires the same role as ListWebhooks. Caller: member.
+         * @description The caller must administer its channel or the community, and need not be able to read the channel. Caller: member.
          */
         delete: operations["RevokeWebhook"];
         options?: never;
@@ -2087,7 +2087,7 @@ export interface paths {
         put?: never;
         /**
          * Replaces a webhook's secret, and keeps its threads
-         * @description The caller must administer the channel, and becomes the creator unless that is a bot. A session needs a recent sign-in. Caller: member.
+         * @description The caller must administer the channel, and becomes the creator unless that is a bot. For a bot's webhook, an admin of the community who can read the channel will do. A session needs a recent sign-in. Caller: member.
          */
         post: operations["RotateWebhook"];
         delete?: never;
@@ -3765,7 +3765,7 @@ export interface paths {
         put?: never;
         /**
          * Suspends a workflow regardless of its definition
-         * @description It requires a channel admin. Caller: member.
+         * @description It requires an admin of the channel or the community. The latter can disable a bot's workflow even in a channel that they cannot read. Caller: member.
          */
         post: operations["DisableWorkflow"];
         delete?: never;
@@ -5413,6 +5413,7 @@ export interface components {
             type: string;
             /** @description id is an agent's public key, a repository's name, or the id of a channel, token, webhook or workflow. */
             id: string;
+            /** @description name and channel_name are empty for a bot's webhook or workflow in a channel that the caller cannot read. */
             name: string;
             /** @description channel_name is the name of the channel of a repository, webhook or workflow. */
             channel_name?: string;
@@ -6577,6 +6578,10 @@ export interface components {
             /** Format: uuid */
             id: string;
             channel: string;
+            /** @description channel_name is set only in lists. */
+            channel_name?: string;
+            /** @description hidden is set if the caller cannot read the channel. Then only id, creator and issued_by have values. */
+            hidden?: boolean;
             name: string;
             /** @description creator is the user or bot whose permissions apply to the webhook's messages. */
             creator: string;
@@ -6598,8 +6603,13 @@ export interface components {
         };
         /** @description WebhookList lists webhooks. */
         WebhookList: {
-            /** @description webhooks is sorted oldest first. */
+            /** @description webhooks is sorted oldest first for a channel, and by ID for the community. */
             webhooks: components["schemas"]["Webhook"][];
+            /**
+             * Format: uuid
+             * @description next is set if more webhooks may follow.
+             */
+            next?: string;
         };
         /** @description WebhookMove selects a webhook and the bot that takes it over. */
         WebhookMove: {
@@ -9608,6 +9618,8 @@ export interface operations {
         parameters: {
             query?: {
                 channel?: string;
+                /** @description after is Next of the previous page. */
+                after?: string;
             };
             header?: never;
             path?: never;
