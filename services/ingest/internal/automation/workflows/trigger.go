@@ -110,8 +110,8 @@ func triggerWorkflow(ctx context.Context, tx *txn.Tx, t *trigger) (policy.Verdic
 		return policy.Restricted("workflow is disabled").WithCode(errcode.WorkflowDisabled), nil
 	case row.BacklogFull:
 		return policy.Verdict{Reason: fault.RateLimited, Message: "too many unfinished runs (maximum 10,000)"}, nil
-	case row.StoredWeight >= workflow.MaxStoredWeight:
-		return policy.Verdict{Reason: fault.RateLimited, Message: workflow.StorageFull}, nil
+	case row.StoredWeight >= workflow.MaxStoredWeight: // can last for months, so clients must not retry
+		return policy.Restricted(workflow.StorageFull).WithCode(errcode.LimitReached), nil
 	}
 	t.channel = row.H
 	cause := workflow.Trigger{
