@@ -27,9 +27,9 @@ func AttributionTags(owner PubKey) Tags {
 
 // Attribution returns the index of the p tag of [AttributionTags], or -1 if there is none. That tag is no mention,
 // so a filter's #p does not match it, which is an exception to NIP-01.
-func (tags Tags) Attribution() int {
-	i := slices.IndexFunc(tags, func(t Tag) bool { return t.Key() == "p" })
-	if i < 0 || len(tags[i]) < 4 || tags[i][3] != "owner" || tags.Count("buzz:workflow") == 0 {
+func (ts Tags) Attribution() int {
+	i := slices.IndexFunc(ts, func(t Tag) bool { return t.Key() == "p" })
+	if i < 0 || len(ts[i]) < 4 || ts[i][3] != "owner" || ts.Count("buzz:workflow") == 0 {
 		return -1
 	}
 	return i

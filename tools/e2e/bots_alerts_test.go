@@ -240,7 +240,8 @@ func testRepeatedRequests(f *botFixture) {
 	for _, other := range [][2]string{{"general", "built"}, {"hr", "failed"}} {
 		message := f.eventAt(post(other[0], other[1]).TS)
 		h, _ := message.Channel()
-		f.Equal(other, [2]string{h, message.Content})
+		got := [2]string{h, message.Content}
+		f.Equal(other, got)
 	}
 	f.True(f.method("chat.delete", "channel", "hr", "ts", first.TS).OK)
 	f.Equal("message_not_found", post("hr", "built").Error)

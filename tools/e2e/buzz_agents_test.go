@@ -3,6 +3,7 @@ package e2e_test
 import (
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -195,7 +196,7 @@ func testWorkflowAttribution(t *testing.T, h hosting) {
 	h.channel(bob, "room", "public")
 	mentions := kindAddressedTo(nostr.KindChat, "bob")
 	inRoom := mentions
-	inRoom.Tags = append(inChannel("room").Tags, mentions.Tags...)
+	inRoom.Tags = slices.Concat(inChannel("room").Tags, mentions.Tags)
 	live := bob.Subscribe(inRoom)
 	h.publish(bob, onMessage("room", "ping", `action: send_message, text: "pong"`))
 	in := nostrtest.Channel("room")

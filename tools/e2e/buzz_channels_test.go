@@ -175,7 +175,8 @@ func testSystemChannelsAreReadOnRequest(t *testing.T, c *e2e.Cluster) {
 			require.Empty(t, outsider.channelsFound("%s", fill(filter)), filter)
 		}
 	}
-	require.EqualValues(t, 1, bob.Count(nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}, Authors: byAuthor(alice.name).Authors}))
+	require.EqualValues(t, 1,
+		bob.Count(nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}, Authors: byAuthor(alice.name).Authors}))
 	for _, path := range []string{"/api/channels", "/api/channels?joined=true", "/api/unread"} {
 		require.Contains(t, bob.get(path), chat, path)
 		require.NotContains(t, bob.get(path), system, path)

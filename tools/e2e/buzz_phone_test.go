@@ -2,6 +2,7 @@ package e2e_test
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -72,7 +73,8 @@ func testReadStateSnapshot(t *testing.T, h hosting) {
 	_, body := e2e.HTTP(t, http.MethodGet, h.cluster.Gateway(0), h.host, "/",
 		http.Header{"Accept": {"application/nostr+json"}}, "")
 	require.NoError(t, json.Unmarshal([]byte(body), &info))
-	require.Equal(t, []int{1, 4096, 8388608}, []int{info.Snapshot.Version, info.Snapshot.MaxEvents, info.Snapshot.MaxBytes})
+	require.Equal(t, []int{1, 4096, 8388608},
+		[]int{info.Snapshot.Version, info.Snapshot.MaxEvents, info.Snapshot.MaxBytes})
 	require.Empty(t, h.snapshot("bob").Events)
 
 	now := time.Now().Unix()
@@ -89,7 +91,7 @@ func testReadStateSnapshot(t *testing.T, h hosting) {
 	id := sha256.Sum256(slices.Concat([]byte("buzz-read-state-snapshot-v1\x00"), info.Snapshot.Community[:], bob[:],
 		phone[:], laptop[:]))
 	require.Equal(t, readStateSnapshot{
-		Version: 1, Complete: true, Community: info.Snapshot.Community, PubKey: bob, ID: fmt.Sprintf("%x", id),
+		Version: 1, Complete: true, Community: info.Snapshot.Community, PubKey: bob, ID: hex.EncodeToString(id[:]),
 		Events: []struct{ ID nostr.ID }{{phone}, {laptop}},
 	}, h.snapshot("bob"))
 }

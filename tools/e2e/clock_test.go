@@ -98,7 +98,8 @@ func TestClock_400DaysAheadDestroysNothing(t *testing.T) {
 	owner.MustPublish(chat, channel, attaching(file))
 	owner.MustPublish(chat, channel, nostrtest.Tag("expiration", tomorrow))
 	owner.MustPublish(remindIn(24*3600, "tomorrow")...)
-	owner.MustPublish(nostrtest.Kind(nostr.KindWorkflow), channel, nostrtest.Tag("d", uuid.New().String()), nostrtest.Content(
+	id := nostrtest.Tag("d", uuid.New().String())
+	owner.MustPublish(nostrtest.Kind(nostr.KindWorkflow), channel, id, nostrtest.Content(
 		"name: tick\ntrigger: {on: schedule, interval: 1m}\nsteps: [{id: a, action: send_message, text: tick}]"))
 	_, err = api.CreateToken.Call(t.Context(), co.as(co.owner),
 		api.TokenRequest{Name: "script", Grant: api.Grant{Scopes: []string{api.ScopeMessagesRead}}})

@@ -75,10 +75,7 @@ func (s *deletionScene) told() map[string][]string {
 		var live, stored []nostr.ID
 		for h, sub := range subs {
 			for ev := sub.Next(); ev.Kind != marker; ev = sub.Next() {
-				text := ev.Content
-				for range ev.Tags.All("e") {
-					text += " e"
-				}
+				text := ev.Content + strings.Repeat(" e", ev.Tags.Count("e"))
 				told[name+"/"+h] = append(told[name+"/"+h], text)
 				live = append(live, ev.ID)
 			}

@@ -33,7 +33,8 @@ func testWorkflowPermissions(f *workflowFixture) {
 
 // A decision's note is posted in the channel, so being named does not let a reader decide, even one who never joined.
 func testReadOnlyApprover(f *workflowFixture) {
-	f.mustPublish(f.owner, nostr.KindEditMetadata, nostrtest.Tag("visibility", "open"), nostrtest.Tag("join_role", "guest"))
+	f.mustPublish(f.owner, nostr.KindEditMetadata,
+		nostrtest.Tag("visibility", "open"), nostrtest.Tag("join_role", "guest"))
 	name := user(f.T, "reader")
 	reader := f.dial("reader")
 	_, ref := f.startGated(f.owner, nostrtest.PubKey(name).String())

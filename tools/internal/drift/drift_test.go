@@ -34,7 +34,8 @@ mod tests {
     }
 }
 fn list() { list.push("buzz-pollen"); }`,
-		"crates/buzz-relay/src/api/bridge.rs":             `raw.get("nectar"); extension_flag(raw, "smoke"); raw.get("nectar")`,
+		"crates/buzz-relay/src/api/bridge.rs": `raw.get("nectar"); ` +
+			`extension_flag(raw, "smoke"); raw.get("nectar")`,
 		"crates/buzz-relay/src/api/bridge/queen.rs":       "f\n    .get(\n\"#queen\")",
 		"crates/buzz-relay/src/api/bridge/queen_tests.rs": `f.get("only_in_a_test")`,
 		"docs/nips/NIP-ZZ.md":                             "Bees\ndance.\n",

@@ -93,7 +93,7 @@ WHERE community_id = (SELECT community_id FROM ingest.community_hosts WHERE host
 	h.run("community", "member-add", host, hexKey("eve"))
 	forged := func(kind nostr.Kind, source string, tags ...nostr.Tag) {
 		ev := &nostr.Event{Kind: kind, CreatedAt: time.Now().Unix(), Content: "{}"}
-		ev.Tags = append(tags, nostr.Tag{"imported_from", "slack", "T1/" + source})
+		ev.Tags = slices.Concat(tags, nostr.Tags{{"imported_from", "slack", "T1/" + source}})
 		require.NoError(h, ev.Sign(nostrtest.Key("eve")))
 		_, err := h.connect(host, "eve").Publish(h.Context(), ev)
 		require.NoError(h, err)

@@ -157,7 +157,8 @@ func (r *Relay) recordDeletion(ctx context.Context, community tenant.ID) error {
 		return err
 	}
 	record := &busv1.AuditRecord{
-		Action: string(audit.CommunityObjectsDeleted), ObjectType: "community", Details: map[string]string{"objects": objects, "bytes": bytes},
+		Action: string(audit.CommunityObjectsDeleted), ObjectType: "community",
+		Details: map[string]string{"objects": objects, "bytes": bytes},
 	}
 	if hasLog { // the audit service copies the record to the relay-wide log
 		record.Community = int64(community)

@@ -91,7 +91,7 @@ func (a *API) forward(route *api.Route, backend http.RoundTripper) http.Handler 
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		w.Header().Set("Cache-Control", "no-store") // the service may override it
 		status := httpsnoop.CaptureMetrics(proxy, w, r).Code
-		a.Metrics.HTTPResponse(r.Context(), reasonOf(r, status, w.Header()))
+		a.Metrics.HTTPResponse(r.Context(), reasonOf(r, status, w.Header())) //nolint:contextcheck // it is the request's
 	})
 }
 

@@ -84,7 +84,8 @@ func TestLabels_AreValidated(t *testing.T) {
 func TestIdentityTags_ReachChannelsOfEarlierReleases(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	f.MustSend("ann", nostr.KindCreateChannel, "hall")
-	f.Exec(`UPDATE ingest.channels SET created_at = to_timestamp(1700000000), created_by = $2 WHERE community_id = $1`, storetest.Key("bob"))
+	f.Exec(`UPDATE ingest.channels SET created_at = to_timestamp(1700000000), created_by = $2 WHERE community_id = $1`,
+		storetest.Key("bob"))
 	f.Exec(`SELECT public.convert_00800($1)`)
 	signed, err := f.Channels.SignSnapshots(t.Context(), 10)
 	require.NoError(t, err)

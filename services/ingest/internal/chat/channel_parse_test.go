@@ -79,7 +79,8 @@ func TestParse_ChannelCommands(t *testing.T) {
 
 		{
 			"empty edit", 9002, nil, nil,
-			"an edit must have at least one of name, about, picture, banner, archived, topic, purpose, visibility, ttl, t, join_role, auto_join",
+			"an edit must have at least one of name, about, picture, banner, archived, topic, " +
+				"purpose, visibility, ttl, t, join_role, auto_join",
 		},
 		{
 			"edit", 9002,

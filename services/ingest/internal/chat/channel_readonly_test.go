@@ -41,8 +41,10 @@ func TestGuest_OnlyReads(t *testing.T) {
 		h    string
 		opts []nostrtest.Option
 	}{
-		"message":               {nostr.KindChat, "hall", nil},
-		"reply":                 {nostr.KindChat, "hall", []nostrtest.Option{nostrtest.Tag("e", other.ID.String(), "", "reply")}},
+		"message": {nostr.KindChat, "hall", nil},
+		"reply": {
+			nostr.KindChat, "hall", []nostrtest.Option{nostrtest.Tag("e", other.ID.String(), "", "reply")},
+		},
 		"edit":                  {nostr.KindMessageEdit, "hall", []nostrtest.Option{eTag(own), nostrtest.Content("new")}},
 		"reaction":              {nostr.KindReaction, "hall", []nostrtest.Option{eTag(other)}},
 		"reaction without h":    {nostr.KindReaction, "", []nostrtest.Option{eTag(other)}},

@@ -175,7 +175,7 @@ func TestHuddle_RefusesAChannelInUse(t *testing.T) {
 
 // Clients that match a field's name exactly would end another huddle than those that ignore case.
 func TestHuddle_RejectsAmbiguousContent(t *testing.T) {
-	content := fmt.Sprintf(`{"ephemeral_channel_id":%q,"EPHEMERAL_CHANNEL_ID":%q}`, uuid.New().String(), uuid.New().String())
+	content := fmt.Sprintf(`{"ephemeral_channel_id":%q,"EPHEMERAL_CHANNEL_ID":%q}`, uuid.New(), uuid.New())
 	_, v := storetest.Check(nostrtest.Event(t, "eve",
 		nostrtest.Kind(nostr.KindHuddleEnded), nostrtest.Channel("hall"), nostrtest.Content(content)))
 	require.Contains(t, v.Message, "huddle content must be")

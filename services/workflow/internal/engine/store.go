@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 	"uuid"
 
@@ -84,7 +85,7 @@ type saveRunArgs struct {
 var sqlSaveRun = stmt.Exec[saveRunArgs](`
 UPDATE workflow.runs SET revision = revision + 1, status = @status, state = @state, outbox = @outbox,
     step_started_at = @step_started_at, trigger = coalesce(@final_trigger, trigger),
-    weight = @trigger_weight::integer + octet_length(@state::json::text) / `+fmt.Sprint(workflow.BytesPerWeight)+`,
+    weight = @trigger_weight::integer + octet_length(@state::json::text) / `+strconv.Itoa(workflow.BytesPerWeight)+`,
     completed_at = CASE WHEN @final_trigger IS NOT NULL THEN now() END
 WHERE id = @id AND revision = @revision`, stmt.CrossesCommunities("runs"))
 

@@ -3,6 +3,7 @@ package incoming
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"uuid"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -37,7 +38,7 @@ SELECT `+webhookColumns+`, workflow.channel_role($1, c.id, $2, false) IS NULL AS
 FROM workflow.webhooks w CROSS JOIN workflow.webhook_channels_by_id($1, w.channel_id) AS c
 WHERE w.community_id = $1 AND public.whole_community(w.community_id) AND NOT c.deleted
     AND uuid_send(w.id) > uuid_send($3)
-ORDER BY uuid_send(w.id) LIMIT `+fmt.Sprint(pageSize), stmt.ScansCommunity("webhooks"))
+ORDER BY uuid_send(w.id) LIMIT `+strconv.Itoa(pageSize), stmt.ScansCommunity("webhooks"))
 
 var sqlCommunityRole = stmt.Query2[tenant.ID, nostr.PubKey, bool](`
 SELECT (workflow.community_role($1, $2) IN ('owner', 'admin')) IS TRUE`)

@@ -43,7 +43,8 @@ func (u *user) saveWorkflow(ctx context.Context, channel, trigger, text string, 
 	for i := range steps {
 		fmt.Fprintf(&source, "  - {id: s%d, action: send_message, text: %q}\n", i, text)
 	}
-	return u.Publish(ctx, nostr.KindWorkflow, source.String(), nostr.Tag{"h", channel}, nostr.Tag{"d", uuid.New().String()})
+	id := uuid.New().String()
+	return u.Publish(ctx, nostr.KindWorkflow, source.String(), nostr.Tag{"h", channel}, nostr.Tag{"d", id})
 }
 
 // callGit posts body to a service of the user's repository, and returns the response.

@@ -146,7 +146,8 @@ func (c *channelListCmd) Run(ctx context.Context, env command.Env) error {
 		}
 		header := []any{"ID", "NAME", "TYPE", "PRIVATE", "ARCHIVED", "JOIN ROLE", "TOPIC"}
 		return command.List(env, slices.DeleteFunc(channels, sdk.Channel.IsDM), header, func(ch sdk.Channel) []any {
-			return []any{ch.ID, ch.Name, ch.Type, ch.Private, ch.Archived, cmp.Or(ch.JoinRole, "member"), cmp.Or(ch.Topic, ch.About)}
+			joinRole := cmp.Or(ch.JoinRole, "member")
+			return []any{ch.ID, ch.Name, ch.Type, ch.Private, ch.Archived, joinRole, cmp.Or(ch.Topic, ch.About)}
 		})
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -101,8 +100,8 @@ func TestRestore_FollowsMergesAndWorkflowEdits(t *testing.T) {
 	next.serve()
 	next.awaitReplay()
 	require.Eventually(t, func() bool { return next.reads(next.as("carol")) }, time.Minute, 200*time.Millisecond)
-	assert.False(t, next.reads(next.as("bob")))
-	assert.Equal(t, 1, next.count(`workflow.definitions WHERE suspended`))
+	require.False(t, next.reads(next.as("bob")))
+	require.Equal(t, 1, next.count(`workflow.definitions WHERE suspended`))
 }
 
 func TestJournal_FindsNothingToTakeFromAnEmptyCommunity(t *testing.T) {

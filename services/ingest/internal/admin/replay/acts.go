@@ -40,7 +40,8 @@ UPDATE workflow.webhooks SET secret_hash = ` + unknownBytes + ` WHERE id = $2::t
 
 var sqlVoidWorkflowSecrets = stmt.Exec3[tenant.ID, string, string](`
 UPDATE workflow.definitions d SET secret_hash = CASE WHEN d.secret_hash IS NOT NULL THEN `+unknownBytes+` END,
-    signing_key = CASE WHEN d.signing_key IS NOT NULL THEN `+unknownBytes+` END`+whereWorkflow, stmt.Uses("definitions_id"))
+    signing_key = CASE WHEN d.signing_key IS NOT NULL THEN `+unknownBytes+` END`+whereWorkflow,
+	stmt.Uses("definitions_id"))
 
 // whereWorkflow selects the row d of workflow $2 in channel $3.
 const whereWorkflow = `
@@ -63,7 +64,9 @@ type Repeater func(context.Context, *txn.Tx, journal.Act) error
 // Repeaters returns the Repeater for each kind of act that a restore can queue.
 func (r Replayer) Repeaters() map[journal.Kind]Repeater {
 	return map[journal.Kind]Repeater{
-		journal.Reopen:       func(ctx context.Context, tx *txn.Tx, _ journal.Act) error { return communities.Unarchive(ctx, tx) },
+		journal.Reopen: func(ctx context.Context, tx *txn.Tx, _ journal.Act) error {
+			return communities.Unarchive(ctx, tx)
+		},
 		journal.Archive:      stayArchived,
 		journal.Restrict:     restrict,
 		journal.BlockNetwork: blockNetwork,

@@ -63,7 +63,8 @@ SELECT e.id, coalesce((SELECT root_id FROM ingest.replies WHERE community_id = $
 FROM unnest(ARRAY[$3::bytea] || ARRAY(SELECT id FROM ingest.replies WHERE community_id = $1 AND root_id = $3
     ORDER BY created_at, id LIMIT 1)) AS q (id)
 CROSS JOIN ingest.events_by_id($1, q.id) AS e CROSS JOIN ingest.channels_by_id($1, e.channel_id) AS ch
-WHERE e.audience IS NULL AND `+access.Live("$1", "e", access.DatabaseTime)+` AND `+access.SeesChannel("$1", "ch", "$2")+`
+WHERE e.audience IS NULL AND `+access.Live("$1", "e", access.DatabaseTime)+`
+    AND `+access.SeesChannel("$1", "ch", "$2")+`
 ORDER BY e.id <> $3 LIMIT 1`, stmt.Uses("replies_root"))
 
 var (

@@ -79,7 +79,8 @@ func parseFields(tags nostr.Tags) (*Edit, policy.Verdict) {
 		f.set(edit, &v)
 	}
 	for _, parse := range []func(*Edit, nostr.Tags) policy.Verdict{
-		(*Edit).parseVisibility, (*Edit).parseAccessFlags, (*Edit).parseJoinRole, (*Edit).parseTTL, (*Edit).parseFlags, (*Edit).parseLabels,
+		(*Edit).parseVisibility, (*Edit).parseAccessFlags, (*Edit).parseJoinRole, (*Edit).parseTTL,
+		(*Edit).parseFlags, (*Edit).parseLabels,
 	} {
 		if v := parse(edit, tags); !v.Accepted() {
 			return nil, v

@@ -43,8 +43,8 @@ func partsAfterEdit(before, after *Channel) snapshotParts {
 	return allParts
 }
 
-// parseLabels parses the t tags, which replace all labels. Empty ones clear them. Only a copy of kind 39000 has a d or P
-// tag. Its first t tag is the type, and one after its P tag is no label either.
+// parseLabels parses the t tags, which replace all labels. Empty ones clear them. Only a copy of kind 39000 has a d or
+// P tag. Its first t tag is the type, and one after its P tag is no label either.
 func (e *Edit) parseLabels(tags nostr.Tags) policy.Verdict {
 	isCopy := tags.Count("d")+tags.Count("P") > 0
 	var labels []string

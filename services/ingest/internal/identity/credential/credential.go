@@ -161,8 +161,8 @@ DELETE FROM ingest.credentials WHERE ctid = ANY (ARRAY(
     SELECT ctid FROM ingest.credentials t
     WHERE public.by_deadline(expires_at) AND expires_at < $1 AND `+isLeaf+` ORDER BY expires_at LIMIT $2
     FOR UPDATE SKIP LOCKED))`,
-	stmt.Uses("credentials_expiry"), usesDelegations, usesBotSecrets, stmt.Uses("versions_maker", "secrets_maker", "scheduled_sends_pkey"),
-	stmt.CrossesCommunities("credentials"))
+	stmt.Uses("credentials_expiry"), usesDelegations, usesBotSecrets,
+	stmt.Uses("versions_maker", "secrets_maker", "scheduled_sends_pkey"), stmt.CrossesCommunities("credentials"))
 
 var (
 	errNotFound = fault.New(fault.NotFound, "API token not found")

@@ -165,7 +165,8 @@ func (r *permissionRow) apply(key permissionKey, ve *policy.ValidatedEvent, st *
 	}
 	st.Channels[key.ChannelKey] = policy.Channel{
 		ID: r.ChannelID, Private: r.Private, Restricted: r.Restricted, Archived: r.ChannelArchived,
-		Announcement: r.Announcement, PreviousRequired: r.PreviousRequired, ACLVersion: r.ChannelACLVersion, System: r.System, MaybeHidden: r.Hidden,
+		Announcement: r.Announcement, PreviousRequired: r.PreviousRequired, ACLVersion: r.ChannelACLVersion,
+		System: r.System, MaybeHidden: r.Hidden,
 	}
 	if r.ChannelRole != "" {
 		st.ChannelRoles[key.ChannelMemberKey] = r.ChannelRole

@@ -164,7 +164,8 @@ func (r *channelRow) inherit(ve *policy.ValidatedEvent, st *policy.State) {
 	key := policy.ChannelKey{Community: ve.Community, H: r.H}
 	st.Channels[key] = policy.Channel{
 		ID: r.ChannelID, Private: r.Private, Restricted: r.Restricted, Archived: r.Archived,
-		Announcement: r.Announcement, PreviousRequired: r.PreviousRequired, ACLVersion: r.ACLVersion, System: r.System, MaybeHidden: r.Direct,
+		Announcement: r.Announcement, PreviousRequired: r.PreviousRequired, ACLVersion: r.ACLVersion,
+		System: r.System, MaybeHidden: r.Direct,
 	}
 	if r.Role != "" {
 		st.ChannelRoles[policy.ChannelMemberKey{ChannelKey: key, PubKey: ve.Event.PubKey}] = r.Role
