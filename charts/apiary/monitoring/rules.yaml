@@ -150,11 +150,12 @@ groups:
           summary: "Clients cannot reach {{ $labels.instance }}."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryunreachable
       # These messages page people, and are too few to show in an SLO. Their senders may not retry.
+      # The share is the SLO's error budget, because a larger one lets one busy bot hide the failures of all others.
       - alert: ApiaryAutomationsFailing
         expr: |-
           sum by (relay) (increase(
             apiary_gateway_event_results_total{relay!="", source=~"api|slack|webhook", reason=~"overloaded|timeout|internal"}[5m]))
-          > clamp_min(0.05 * sum by (relay) (increase(
+          > clamp_min(0.001 * sum by (relay) (increase(
             apiary_gateway_event_results_total{relay!="", source=~"api|slack|webhook"}[5m])), 3)
         for: 1m
         labels: {severity: critical}

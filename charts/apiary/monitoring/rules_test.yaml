@@ -17,6 +17,7 @@ tests:
       - {series: 'up{relay="r", job="gateway"}', values: 1x60}
       - {series: 'apiary_gateway_event_results_total{relay="r", source="client", reason="accepted"}', values: 0+6000x60}
       - {series: 'apiary_gateway_event_results_total{relay="r", source="slack", reason="invalid"}', values: 0+5x60}
+      - {series: 'apiary_gateway_event_results_total{relay="r", source="slack", reason="accepted"}', values: 0+240x60}
       - {series: 'apiary_gateway_event_results_total{relay="r", source="slack", reason="timeout"}', values: 0x9 1x19 6x30}
       - {series: 'apiary_gateway_event_results_total{relay="r", source="webhook", reason="timeout"}', values: 0x29 5x30}
     promql_expr_test:
