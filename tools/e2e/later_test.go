@@ -132,10 +132,7 @@ func TestSendLater(t *testing.T) {
 			"revokes the session":         revokesSessionBeforeSend,
 			"is exported and erased":      isErasedBeforeSend,
 		} {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				run(newScheduler(t, c))
-			})
+			t.Run(name, func(t *testing.T) { run(newScheduler(t, c)) })
 		}
 	})
 	t.Run("the replica is killed when the message is due", func(t *testing.T) { survivesKill(newScheduler(t, c)) })
