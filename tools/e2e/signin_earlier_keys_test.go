@@ -1,6 +1,7 @@
 package e2e_test
 
 import (
+	"context"
 	"net/http"
 	"testing"
 	"time"
@@ -177,7 +178,9 @@ func (co *company) saveNote(by *sdk.Client, note string) {
 
 func (co *company) recoverSaved(by *sdk.Client) int {
 	co.Helper()
-	copied, err := by.RecoverSaved(co.Context())
+	ctx, cancel := context.WithTimeout(co.Context(), time.Minute) // the SDK retries an internal error until then
+	defer cancel()
+	copied, err := by.RecoverSaved(ctx)
 	require.NoError(co, err)
 	return copied
 }
