@@ -97,13 +97,14 @@ func (s *scheduler) messages() (texts []string) {
 }
 
 func (s *scheduler) instructions(author *sdk.Client) []sdk.Event {
-	return s.query(author, nostr.Filter{Kinds: []nostr.Kind{nostr.KindSendLater}, Authors: []nostr.PubKey{author.PubKey()}})
+	authors := []nostr.PubKey{author.PubKey()}
+	return s.query(author, nostr.Filter{Kinds: []nostr.Kind{nostr.KindSendLater}, Authors: authors})
 }
 
 // outcome waits for the status of a send, and returns it with its reason.
 func (s *scheduler) outcome(author *sdk.Client, id string) (outcome string) {
 	filter := sdk.Tagged('p', []string{author.PubKey().String()}, nostr.KindSendLaterStatus)
-	require.Eventually(s, func() bool {
+	s.await(func() bool {
 		statuses, _ := author.Query(s.Context(), filter)
 		for _, ev := range statuses {
 			if ev.DTag() == author.PubKey().String()+":"+id {
@@ -113,7 +114,7 @@ func (s *scheduler) outcome(author *sdk.Client, id string) (outcome string) {
 			}
 		}
 		return outcome != ""
-	}, time.Minute, 250*time.Millisecond)
+	})
 	return outcome
 }
 
@@ -218,11 +219,11 @@ func isErasedBeforeSend(s *scheduler) {
 	person := api.PersonQuery{HostQuery: api.HostQuery{Host: s.host}, PubKey: s.ann.PubKey()}
 	page, err := api.ExportEvents.Call(s.Context(), s.c.Operator(s.T), api.EventExportQuery{PersonQuery: person})
 	require.NoError(s, err)
-	var exported string
+	var exported []byte
 	for _, ev := range page.Events {
-		exported += string(ev)
+		exported = append(exported, ev...)
 	}
-	require.Contains(s, exported, "waiting")
+	require.Contains(s, string(exported), "waiting")
 
 	erasure := api.PersonRef{CommunityRef: api.CommunityRef{Host: s.host}, PubKey: s.ann.PubKey()}
 	require.NoError(s, errOf(api.ErasePerson.Call(s.Context(), s.c.Operator(s.T), erasure)))
@@ -243,12 +244,12 @@ func survivesKill(s *scheduler) {
 	_, err = tx.Exec(s.Context(), `SELECT FROM ingest.scheduled_sends WHERE d = $1 FOR KEY SHARE`, []byte(id))
 	require.NoError(s, err)
 	s.comeDue(id)
-	require.Eventually(s, func() bool {
+	s.await(func() bool {
 		var blocked bool
 		err := s.c.DB().QueryRow(s.Context(), `SELECT EXISTS (SELECT FROM pg_stat_activity
 WHERE $1 = ANY (pg_blocking_pids(pid)))`, tx.Conn().PgConn().PID()).Scan(&blocked)
 		return err == nil && blocked
-	}, time.Minute, 20*time.Millisecond)
+	})
 
 	var replicas []string
 	for _, name := range s.c.Nodes() {
