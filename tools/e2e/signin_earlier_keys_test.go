@@ -101,7 +101,7 @@ WHERE community_id = @community AND act ->> 'kind' = 'merge'`), "a restore must 
 	require.Len(co, channels, 2)
 	for text, h := range conversations {
 		co.mustPublish(co.as(co.owner), sdk.NewMessage(h, "reply"))
-		page, err := co.as(first).History(co.Context(), h, sdk.Page{})
+		page, err := co.as(first).History(co.Context(), h, sdk.Page{Limit: 10})
 		require.NoError(co, err, text)
 		var texts []string
 		for _, m := range page.Messages {
@@ -189,7 +189,9 @@ func keepsReplacedKey(co *company) {
 	old := co.session("ada", "")
 	co.saveNote(old.Client, "call back")
 	co.replaceKey(old.PubKey(), nil)
-	require.Zero(co, co.recoverSaved(co.session("ben", "").Client))
+	ben := co.session("ben", "")
+	require.Zero(co, co.recoverSaved(ben.Client))
+	co.erase(ben.PubKey()) // leaves only Ada's keys in escrow
 
 	current := co.session("ada", "")
 	require.Equal(co, 1, co.recoverSaved(current.Client))
@@ -219,7 +221,7 @@ func announcesErasedWorkflows(co *company) {
 	co.mustPublish(ada.Client, sdk.AddMember("ops", co.owner.PubKey(), "admin"))
 	require.NoError(co, errOf(ada.ApplyWorkflow(co.Context(), "ops", hookedWorkflow, sdk.ApplyOptions{})))
 	co.erase(ada.PubKey())
-	page, err := co.as(co.owner).History(co.Context(), "ops", sdk.Page{})
+	page, err := co.as(co.owner).History(co.Context(), "ops", sdk.Page{Limit: 10})
 	require.NoError(co, err)
 	require.Len(co, page.Messages, 1)
 	require.Contains(co, page.Messages[0].Text, "1 workflow of this channel has been deleted")
