@@ -2,9 +2,11 @@ package credential
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"time"
+	"uuid"
 
 	"github.com/jackc/pgx/v5"
 	"go.opentelemetry.io/otel/attribute"
@@ -179,6 +181,9 @@ func (s *Server) keepDelegation(ctx context.Context, c httpapi.Caller, in api.De
 		return api.Empty{}, errNoDelegation
 	}
 	args := keepArgs{DelegationRef: in, Community: c.Community, Person: c.PubKey, Session: c.Session}
+	if id, err := uuid.Parse(in.ID); err == nil && in.Type == "invite" {
+		args.ID = hex.EncodeToString(id[:8]) // the list of invites has a longer ID than the list of delegations
+	}
 	err := s.Modify(ctx, c, func(tx *txn.Tx) error {
 		channel, err := sqlKeep(args).One(ctx, tx.Conn)
 		if errors.Is(err, pgx.ErrNoRows) {
