@@ -19,8 +19,8 @@ import (
 // always be refused.
 var hiddenRows = []row{
 	{
-		// The holder has joined the chat in huddleRows.
-		name: "read a huddle's chat", covers: []string{"REQ"}, needs: readData,
+		// The holder has joined the chat in huddleRows. A read-only member is ejected from both.
+		name: "read a huddle's chat", covers: []string{"REQ"}, needs: readData | writeChannel,
 		prepare: func(h *holder) func() bool {
 			s := h.dial()
 			id := h.command(h.owner, nostr.KindChat, nostrtest.Channel(h.huddle.id)).ID.String()
