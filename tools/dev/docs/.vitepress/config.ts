@@ -68,7 +68,13 @@ export default defineConfig({
       options: {
         detailedView: true,
         _render: (text, env, md) => (isSearchable(sourceOf(env.relativePath)) ? md.render(text, env) : ''),
-        miniSearch: { searchOptions: { combineWith: 'AND', fuzzy: 0.1 } },
+        miniSearch: {
+          options: {
+            // Terms match as prefixes, so "a" would match most words. The browser gets this function as text.
+            processTerm: (term) => (/^(an?|and|the|to|of|on|in|how|i|my)$/i.test(term) ? null : term.toLowerCase()),
+          },
+          searchOptions: { combineWith: 'AND', fuzzy: 0.1 },
+        },
       },
     },
   },

@@ -2,6 +2,8 @@ import { type Theme, useData } from 'vitepress';
 import DefaultTheme from 'vitepress/theme-without-fonts';
 import { defineComponent, h, onMounted, ref, useId, watch } from 'vue';
 
+import './style.css';
+
 /** Draws a Mermaid diagram. Only a page that has one loads the library. */
 const Diagram = defineComponent({
   props: { source: { type: String, required: true } },
@@ -16,7 +18,7 @@ const Diagram = defineComponent({
     }
     onMounted(draw);
     watch(isDark, draw);
-    return () => h('div', { class: 'vp-raw', style: 'margin: 16px 0; overflow-x: auto', innerHTML: svg.value });
+    return () => h('div', { class: 'diagram vp-raw', innerHTML: svg.value });
   },
 });
 
