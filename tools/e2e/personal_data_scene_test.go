@@ -290,10 +290,16 @@ func (o *leaverScene) findIDs() (columns []string) {
 	return columns
 }
 
-// requireAllMarks shows that findMarks would find each marker if an erasure missed it.
+// requireAllMarks shows that findMarks would find each marker if an erasure missed it. A workflow's secret is
+// encrypted, so only its row shows it.
 func (o *leaverScene) requireAllMarks() {
 	require.ElementsMatch(o, slices.Compact(slices.Sorted(slices.Values(o.places))),
-		slices.Collect(maps.Keys(o.findMarks())))
+		append(slices.Collect(maps.Keys(o.findMarks())), "secret"))
+	require.EqualValues(o, 1, o.countSecrets())
+}
+
+func (o *leaverScene) countSecrets() int64 {
+	return o.count(`SELECT FROM workflow.secrets WHERE community_id = @community`)
 }
 
 // operator returns a client that calls the operator's operations through the gateway.

@@ -180,6 +180,7 @@ func leavesOnlyWhatTheGuideLists(o *leaverScene) {
 		"sharedfile": {"objects"},
 		"read":       {"ingest.turns"},
 	}, o.findMarks())
+	require.Zero(o, o.countSecrets())
 	require.Subset(o, []string{
 		// These keep the person out.
 		"ingest.people.id", "ingest.people.pubkey", "ingest.leases.pubkey", "ingest.vanished.pubkey",
