@@ -299,7 +299,7 @@ func (o *leaverScene) requireAllMarks() {
 }
 
 func (o *leaverScene) countSecrets() int64 {
-	return o.count(`SELECT FROM workflow.secrets WHERE community_id = @community`)
+	return o.count(`SELECT FROM workflow.secrets WHERE @community > 0`)
 }
 
 // operator returns a client that calls the operator's operations through the gateway.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/clock"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -14,7 +15,7 @@ import (
 const (
 	whereChannelDeleted = `NOT EXISTS (SELECT FROM workflow.webhook_channels_by_id(t.community_id, t.channel_id))`
 
-	wherePurged = `community_id = @community AND public.whole_community(community_id) AND @user::bytea IS NULL`
+	wherePurged = `community_id = $1 AND public.whole_community(community_id)`
 )
 
 var sqlPruneWebhookDeliveries = stmt.Query1[clock.Time, sweep.Batch](
@@ -28,7 +29,7 @@ var sqlPruneWebhookThreads = stmt.Query1[clock.Time, sweep.Batch](
 var sqlPruneWebhooks = stmt.Query0[sweep.Batch](
 	sweep.Delete("webhooks", whereChannelDeleted), stmt.Scans("webhooks"))
 
-var sqlPurgeWebhooks = stmt.Query[sweep.Scope, sweep.Batch](
+var sqlPurgeWebhooks = stmt.Query1[tenant.ID, sweep.Batch](
 	sweep.Delete("webhooks", wherePurged), stmt.ScansCommunity("webhooks"))
 
 // Prune deletes a batch of expired deliveries and threads, and of deleted channels' webhooks.
@@ -43,5 +44,8 @@ func (s *Service) Prune(ctx context.Context, log *slog.Logger, now clock.Time) (
 // Purge deletes a batch of a community's webhooks. It implements commitlog.Consumer.Purge. Those of an erased user
 // belong to their channels, and stay suspended.
 func (s *Service) Purge(ctx context.Context, p commitlog.Purge) (done bool, err error) {
-	return sweep.Purge(ctx, s.db, sqlPurgeWebhooks(sweep.ScopeOf(p)))
+	if p.PubKey != nil {
+		return true, nil
+	}
+	return sweep.Purge(ctx, s.db, sqlPurgeWebhooks(p.Community))
 }
