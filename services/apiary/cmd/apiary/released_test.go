@@ -256,6 +256,7 @@ func (s upgradedSite) checkCredentials() {
 	require.NotContains(s, events, "hello, hive", "the token is limited to one channel")
 	require.Equal(s, http.StatusUnauthorized, s.queryStatus(s.value("revoked-token")))
 
+	s.as("newcomer").run("client keygen")
 	s.as("newcomer").run("client join %s", path.Base(s.urlPath("invite")))
 	s.as("newcomer").run("client channel join club --code the-code-of-club")
 	for _, channel := range []string{"board", "plans"} {
