@@ -79,7 +79,7 @@ func TestSDK_LinksNoServerCode(t *testing.T) {
 	for _, dep := range dependencies(t, "pkg/sdk") {
 		require.NotRegexp(t, `grpc|protobuf|pgx|nats|opentelemetry|prometheus`, dep)
 		if name, ok := strings.CutPrefix(dep, module); ok {
-			require.Regexp(t, `^pkg/(sdk|api|nostr|text/yamldoc)\b`, name)
+			require.Regexp(t, `^pkg/(sdk|api|nostr|text/(uuids|yamldoc))\b`, name)
 		}
 	}
 }

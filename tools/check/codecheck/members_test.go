@@ -55,6 +55,7 @@ func TestChannelMembers_HaveOneWriter(t *testing.T) {
 		"pkg/model/access/sql.go",                              // builds only queries
 		"pkg/model/schema/tables.go",                           // serves to copy or delete a whole community
 		"pkg/model/schema/migrations/00340_banned_members.sql", // runs while the community is offline
+		"pkg/model/schema/migrations/00791_posting_guests.sql",
 	}, writers, "change a channel's members with channel.Add, channel.Set or channel.Remove")
 }
 
