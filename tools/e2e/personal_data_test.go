@@ -172,9 +172,11 @@ func leavesOnlyWhatTheGuideLists(o *leaverScene) {
 			UNION ALL SELECT FROM search.deletions UNION ALL SELECT FROM media.waiting_objects`) == 0
 	})
 	require.Equal(o, map[string][]string{
-		"channel":    {"ingest.channels", "ingest.events"},
-		"topic":      {"ingest.channels", "ingest.events"},
-		"repository": {"audit.blocks", "ingest.addresses", "ingest.events", "media.repositories"},
+		"channel": {"ingest.channels", "ingest.events"},
+		"topic":   {"ingest.channels", "ingest.events"},
+		"repository": {
+			"audit.blocks", "commitlog.journal", "ingest.addresses", "ingest.events", "media.repositories", "objects",
+		},
 		"agent":      {"ingest.events", "ingest.names", "search.documents", "search.names"},
 		"quote":      {"ingest.events", "search.documents"},
 		"sharedfile": {"objects"},
