@@ -24,6 +24,7 @@ export function TimeField({ label, choices }: { label: string; choices: Choices 
   return (
     <>
       <NativeSelect
+        data-autofocus
         label={label}
         data={[...Object.keys(choices), custom]}
         value={choice}
