@@ -81,8 +81,11 @@ var (
 	// Demote has the latest role, which can also be a higher one.
 	Demote = define("demote", "demote TARGET to VALUE", `EXISTS (SELECT FROM ingest.community_members`+ofKey+outranks+`)`)
 
+	// A reversed Unseat has still ended any role above the one that joining gives.
 	Unseat = define("unseat", "remove TARGET from the channel SCOPE",
-		inForce+`EXISTS (SELECT FROM ingest.channel_members`+ofKey+` AND channel_id = `+scopeID+`)`)
+		`EXISTS (SELECT FROM ingest.channel_members`+ofKey+` AND channel_id = `+scopeID+` AND (a.reversed IS NULL
+    OR role IN ('owner', 'admin') OR role = 'member' AND EXISTS (
+        SELECT FROM ingest.channels WHERE community_id = $1 AND h = a.scope AND announcement)))`)
 	// Lower is like Demote in a channel.
 	Lower = define("lower", "demote TARGET to VALUE in the channel SCOPE",
 		inForce+`EXISTS (SELECT FROM ingest.channel_members`+ofKey+` AND channel_id = `+scopeID+outranks+`)`)
@@ -159,6 +162,8 @@ func (a Act) Text() string {
 	switch {
 	case a.Reversed && a.Kind == Remove:
 		return "reset the channels, role and tokens of TARGET, who was removed and has returned"
+	case a.Reversed && a.Kind == Unseat:
+		return "reset the role of TARGET in the channel SCOPE, who was removed and has returned"
 	case a.Reversed && a.Kind == Suspend:
 		return "sign out TARGET, whose ban was lifted"
 	case a.Reversed:

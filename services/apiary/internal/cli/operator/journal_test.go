@@ -266,6 +266,23 @@ func TestRestore_AsksNothingAboutAReversedAct(t *testing.T) {
 	require.Zero(t, next.count(`ingest.communities WHERE archived_at IS NOT NULL`))
 }
 
+func TestRestore_EndsTheRoleOfSomeoneWhoWasRemovedAndHasReturned(t *testing.T) {
+	t.Parallel()
+	s := newJournalSite(t)
+	carol := []nostrtest.Option{nostrtest.Channel("plans"), nostrtest.Tag("p", hexKey("carol")), nostrtest.Content("2")}
+	s.publish("alice", nostr.KindPutUser, append(carol, nostrtest.Tag("role", "admin"))...)
+	s.backUp()
+	s.publish("alice", nostr.KindRemoveUser, carol...)
+	s.publish("alice", nostr.KindPutUser, carol...)
+
+	next := s.lose()
+	require.Contains(t, next.mustRestore(JournalFlags{Journal: answerApply}), "reset the role of")
+	next.serve()
+	next.awaitReplay()
+	require.Zero(t, next.count(`ingest.channel_members WHERE role = 'admin'`))
+	require.True(t, next.reads(next.as("carol")))
+}
+
 func TestRestore_CanUndoAnErasure(t *testing.T) {
 	t.Parallel()
 	s := newJournalSite(t)

@@ -136,6 +136,9 @@ func unseat(ctx context.Context, tx *txn.Tx, a journal.Act, key nostr.PubKey) er
 	if err != nil || !ch.Exists || ch.TargetRole == "" {
 		return err
 	}
+	if a.Reversed {
+		return channel.RepeatDemotion(ctx, tx, a.Scope, key, ch.JoinRole())
+	}
 	left, err := channel.Remove(ctx, tx, ch, "restore", key)
 	if err != nil {
 		return err
