@@ -4,10 +4,13 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 )
+
+var olderPage = regexp.MustCompile(`\[older: before=(\w+)`)
 
 // toolRow looks for the scene's message in the result of an MCP tool. It looks for the short ID,
 // because other rows post the scene's word in a recreated channel.
@@ -17,8 +20,15 @@ func toolRow(tool string, arguments func(h *holder) string) row {
 		scope: api.ScopeMessagesRead, limitable: true, tokenOnly: true,
 		try: func(h *holder) bool {
 			header := http.Header{"Content-Type": {"application/json"}, "Accept": {"application/json, text/event-stream"}}
-			response, _ := h.send(http.MethodPost, "/mcp", header, `{"jsonrpc":"2.0","id":1,"method":"tools/call",`+
-				`"params":{"name":"`+tool+`","arguments":{`+arguments(h)+`}}}`)
+			call := func(more string) string {
+				response, _ := h.send(http.MethodPost, "/mcp", header, `{"jsonrpc":"2.0","id":1,"method":"tools/call",`+
+					`"params":{"name":"`+tool+`","arguments":{`+arguments(h)+more+`}}}`)
+				return response
+			}
+			response := call("")
+			if older := olderPage.FindStringSubmatch(response); older != nil { // the other rows can fill a page
+				response += call(`,"before":"` + older[1] + `"`)
+			}
 			return strings.Contains(response, h.message.ID.String()[:8]+" ") && strings.Contains(response, sceneWord)
 		},
 	}

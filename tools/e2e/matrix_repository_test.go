@@ -56,12 +56,12 @@ var repositoryRows = []row{
 	},
 	{
 		name: "list dropped commits", covers: []string{"GET /api/repositories/{owner}/{repo}/dropped"},
-		needs: writeData | manageChannel, scope: api.ScopeReposWrite, limitable: true, notInTurn: true,
+		needs: writeData | manageChannel | roam, scope: api.ScopeReposWrite, limitable: true, notInTurn: true,
 		try: func(h *holder) bool { return h.can(http.MethodGet, h.repositoryRoute("/dropped"), "") },
 	},
 	{
 		name: "recover a commit", covers: []string{"POST /api/repositories/{owner}/{repo}/recover"},
-		needs: writeData | manageChannel, scope: api.ScopeReposWrite, limitable: true, notInTurn: true,
+		needs: writeData | manageChannel | roam, scope: api.ScopeReposWrite, limitable: true, notInTurn: true,
 		try: func(h *holder) bool {
 			return h.can(http.MethodPost, h.repositoryRoute("/recover"), `{"commit":"`+h.commit.id+`","branch":"main"}`)
 		},

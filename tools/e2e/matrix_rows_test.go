@@ -282,7 +282,9 @@ var socketWriteRows = []row{
 	{
 		name: "unpin a message", covers: []string{"EVENT"}, needs: post | contribute,
 		prepare: onSocket(func(s *socket) bool {
-			return s.publish(nostr.KindUnpinMessage, s.inChannel(), eTag(s.reply), nostrtest.Content(""),
+			// Other rows need the scene's pin, and take the reply's ID in a response for a leak.
+			other := nostrtest.Tag("e", strings.Repeat("a", 64))
+			return s.publish(nostr.KindUnpinMessage, s.inChannel(), other, nostrtest.Content(""),
 				nostrtest.Tag("client-id", rand.Text()))
 		}),
 	},

@@ -205,6 +205,13 @@ var assets = map[string]asset{
 			return status == http.StatusOK
 		}
 	}},
+	"scheduled message": {kind: "scheduled messages", make: func(l *leaver, as *sdk.Client) func() bool {
+		id := (&scheduler{company: l.co, channel: "hr", delay: 3600}).schedule(as, rand.Text())
+		return func() bool {
+			return l.execSQL(`SELECT FROM ingest.scheduled_sends
+				WHERE community_id = @community AND d = '`+id+`' AND release_at > 0`) == 1
+		}
+	}},
 	"push device": {kind: "push devices", make: func(l *leaver, as *sdk.Client) func() bool {
 		d := newDevice(l.t)
 		require.NoError(l.t, errOf(api.AddDevice.Call(l.t.Context(), as, d.subscription)))
