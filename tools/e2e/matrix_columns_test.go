@@ -169,7 +169,7 @@ var matrixColumns = []column{
 		},
 		agentLacks: channelRights,
 		tokenLacks: allRights,
-		ownLacks:   ownTokens,
+		ownLacks:   ownTokens | ownWebhooks,
 	},
 	{
 		name:       "agent revoked",

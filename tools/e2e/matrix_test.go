@@ -52,6 +52,8 @@ const (
 	ownTokens
 	// ownWorkflows is set while the workflows and webhooks that the holder saved earlier still exist.
 	ownWorkflows
+	// ownWebhooks is set unless those webhooks are stopped, as by a request to vanish.
+	ownWebhooks
 	// sameCommunity is set if the holder's requests go to the community that has the scene's data.
 	sameCommunity
 	// sameChannel is set if the scene's channel ID still names the channel that has the scene's data.

@@ -37,7 +37,7 @@ var webhookRows = []row{
 	{
 		name:   "post through an own webhook",
 		covers: []string{"POST /webhooks/{id}", "POST /webhooks/{id}/{secret}", "POST /webhooks/{id}/hooks/{secret}"},
-		needs:  post | manageChannel | ownWorkflows,
+		needs:  post | manageChannel | ownWorkflows | ownWebhooks,
 		prepare: func(h *holder) func() bool {
 			created := h.createWebhook()
 			path := "/webhooks/" + created.ID.String()
