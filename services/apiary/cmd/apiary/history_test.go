@@ -46,8 +46,9 @@ func TestHistory(t *testing.T) {
 	defer s.kill()
 	for name, test := range map[string]func(*historyTest){
 		"workspace round trip": testRoundTrip, "any order": testAnyOrder, "bad input": testBadInput,
-		"slack IDs": testSlackIDs, "slack removals": testSlackRemovals,
-		"private content": testPrivateContent, "resume": testResume, "sync": testSync, "sync limits": testSyncLimits,
+		"slack IDs": testSlackIDs, "slack removals": testSlackRemovals, "slack leavers": testSlackLeavers,
+		"slack without a record": testSlackWithoutRecord,
+		"private content":        testPrivateContent, "resume": testResume, "sync": testSync, "sync limits": testSyncLimits,
 		"vanish scope": testVanishScope, "channel ID collision": testChannelCollision, "sync hides IDs": testSyncHidesIDs,
 		"local channel": testLocalChannel, "channel origin": testChannelOrigin, "repeated import": testRepeatedImport,
 		"bans": testBans, "Buzz dump": testBuzzDump, "sync without NIP-77": testSyncUnsupported, "channel": testOneChannel,

@@ -152,18 +152,81 @@ func testSlackRemovals(h *historyTest) {
 	h.importSlack(host, "--no-downloads")
 	require.Contains(h, h.visible(host, "ann"), "earlier")
 
-	// An earlier release has left no record, so the newest message that is still there marks the end of its import.
+	// Without a record, only --backfill adds a message that is older than the newest one.
 	changes["general/2020-09-15.json"] = `[{"user":"U1","ts":"1600200000.000001","text":"later"}]`
 	writeSlackExport(h.T, h.dir, changes)
 	h.importSlack(host, "--no-downloads")
 	before = state()
-	records, err := filepath.Glob(filepath.Join(h.dir, host+".slack-imported-*"))
-	require.NoError(h, err)
-	require.NoError(h, os.Remove(records[0]))
+	h.forgetCoverage(host)
 	changes["general/2020-09-11.json"] = `[{"user":"U1","ts":"1599800000.000001","text":"earliest"}]`
 	writeSlackExport(h.T, h.dir, changes)
-	h.importSlack(host, "--no-downloads")
+	h.importSlack(host, "--no-downloads", "--export=later")
 	require.ElementsMatch(h, before, state())
 	h.importSlack(host, "--no-downloads", "--backfill")
 	require.Contains(h, h.visible(host, "ann"), "earliest")
+}
+
+// forgetCoverage leaves the work directory as releases before 0.12.0 did.
+func (h *historyTest) forgetCoverage(host string) {
+	records, err := filepath.Glob(filepath.Join(h.dir, host+".slack-imported-*"))
+	require.NoError(h, err)
+	require.NoError(h, os.Remove(records[0]))
+}
+
+func testSlackWithoutRecord(h *historyTest) {
+	const host = "slack-unrecorded.test"
+	changes := map[string]string{
+		"general/2020-09-14.json": `[{"user":"U2","ts":"1600100000.000001","text":"leak",
+			"files":[{"id":"F2","name":"a.txt","url_private":"https://files.slack.com/a.txt"}]}]`,
+		"__uploads/F2/a.txt": "a leaked file",
+	}
+	general := h.importForAnn(host, changes)["general"]
+	newest, err := h.connect(host, "ann").Query(h.Context(), nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}})
+	require.NoError(h, err)
+	require.Contains(h, newest[0].Content, "leak")
+	require.NoError(h, h.publish(host, "ann", 9005, "", "h "+general, "e "+newest[0].ID.String()))
+	before := h.visible(host, "ann")
+	h.forgetCoverage(host)
+
+	delete(changes, "__uploads/F2/a.txt") // which gives its message another event ID
+	writeSlackExport(h.T, h.dir, changes)
+	_, stderr, _ := apiary(h.T, h.dir, "import", "slack", host, "slack.zip", "--no-downloads", "--data", "data")
+	require.ElementsMatch(h, before, h.visible(host, "ann"))
+	require.Contains(h, stderr, "--export=same")
+	h.importSlack(host, "--no-downloads", "--export=same")
+	require.ElementsMatch(h, before, h.visible(host, "ann"))
+
+	changes["general/2020-09-15.json"] = `[{"user":"U1","ts":"1600200000.000001","text":"later"}]`
+	writeSlackExport(h.T, h.dir, changes)
+	h.importSlack(host, "--no-downloads")
+	require.ElementsMatch(h, append(before, "later"), h.visible(host, "ann"), "that run has left a record")
+
+	h.forgetCoverage(host)
+	changes["general/2020-09-16.json"] = `[{"user":"U1","ts":"1600300000.000001","text":"latest"}]`
+	writeSlackExport(h.T, h.dir, changes)
+	h.importSlack(host, "--no-downloads", "--export=later")
+	require.ElementsMatch(h, append(before, "later", "latest"), h.visible(host, "ann"))
+}
+
+func testSlackLeavers(h *historyTest) {
+	const host = "slack-leavers.test"
+	budget := h.importForAnn(host, nil)["budget"]
+	requireUnchanged := func() {
+		h.Helper()
+		state := func() []string {
+			return slices.Concat(h.visible(host, host), h.rows(host, "ingest.channel_members", "ROW(channel_id, pubkey)"),
+				h.rows(host, "ingest.community_members", "ROW(pubkey)"),
+				h.rows(host, "ingest.archived_identities", "ROW(pubkey, email_hash, slack_id)"))
+		}
+		before := state()
+		h.importSlack(host)
+		require.ElementsMatch(h, before, state())
+	}
+	require.NoError(h, h.publish(host, "ann", 9008, "", "h "+budget))
+	requireUnchanged()
+	h.run("community", "member-remove", host, hexKey("ann"))
+	requireUnchanged()
+	h.run("community", "erase", host, hexKey("ann"), "--yes")
+	require.NotContains(h, h.visible(host, host), "one")
+	requireUnchanged()
 }

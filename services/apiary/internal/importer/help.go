@@ -28,8 +28,8 @@ and a private channel that has gained members in Apiary, because they could not 
 in Slack.
 
 It also skips a missing message that the file HOST.slack-imported-N lists, because someone has removed
-it. Without that file, it skips every missing message that is older than the newest imported one. To add
-those messages, pass --backfill.`
+it. Without that file, --export must choose a rule: "same" adds no message, and "later" adds those after
+the newest imported one, even if they were removed. To add all missing messages, pass --backfill.`
 }
 
 // Help implements kong.HelpProvider.

@@ -27,6 +27,12 @@ import (
 // authorsPerCall is the limit of the ImportAuthors RPC.
 const authorsPerCall = 100
 
+// Values of Slack.Export.
+const (
+	sameExport  = "same"
+	laterExport = "later"
+)
+
 // Slack is the "apiary import slack" command.
 type Slack struct {
 	DestinationFlags `embed:""`
@@ -35,6 +41,7 @@ type Slack struct {
 	URL         string `help:"Public address of the community, for the links to files. Default: https://HOST." env:"-" placeholder:"URL"`
 	NoDownloads bool   `help:"Do not download attachments from Slack. A later run can add them." env:"-"`
 	Backfill    bool   `help:"Also add the missing messages that an earlier import covers. This can bring back messages that were removed here." env:"-"`
+	Export      string `help:"Whether this is the export that was imported before, or a later one: same or later. Needed only if the earlier import has left no record." env:"-" placeholder:"WHICH"`
 }
 
 // Run implements command.Command.
@@ -42,6 +49,9 @@ func (c *Slack) Run(ctx context.Context, env command.Env) error {
 	c.URL = strings.TrimSuffix(cmp.Or(c.URL, "https://"+c.Host), "/")
 	if u, err := url.Parse(c.URL); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return command.Usagef("--url %q is not an http:// or https:// URL", c.URL)
+	}
+	if !slices.Contains([]string{"", sameExport, laterExport}, c.Export) {
+		return command.Usagef("--export must be %s or %s", sameExport, laterExport)
 	}
 	f, err := os.Open(c.File)
 	if err != nil {
@@ -189,17 +199,31 @@ func (r *run) coveragePath() string {
 	return filepath.Join(r.flags.WorkDir, fmt.Sprintf("%s.slack-imported-%d", r.flags.Host, r.to.Community))
 }
 
-// loadCoverage returns what earlier runs have recorded, or else what Recall has inferred. It saves that before this run
-// adds newer messages, so that an interruption leaves no gap that counts as removed.
+// loadCoverage returns what earlier runs have recorded, or else what they must have covered.
 func (r *run) loadCoverage() (covered slack.Coverage, err error) {
 	text, err := os.ReadFile(r.coveragePath())
 	if errors.Is(err, fs.ErrNotExist) {
-		return r.Covered, r.saveCoverage(r.Covered)
+		return r.inferCoverage()
 	}
 	if err := cmp.Or(err, json.Unmarshal(text, &covered)); err != nil {
 		return covered, fmt.Errorf("read %s: %w", r.coveragePath(), err)
 	}
 	return covered, nil
+}
+
+// inferCoverage stands in for a missing record. A message that is newer than the newest one here, or whose channel is
+// empty, is either new or was removed, and only the operator knows which.
+func (r *run) inferCoverage() (slack.Coverage, error) {
+	switch {
+	case !r.IsRepeated(), r.flags.Backfill, r.flags.Export == laterExport:
+		// Saved before this run adds newer messages, so that an interruption leaves no gap that counts as removed.
+		return r.Covered, r.saveCoverage(r.Covered)
+	case r.flags.Export == sameExport:
+		return slack.Coverage{Until: max(r.Export.Newest, r.Covered.Until) + 1, All: true}, nil
+	}
+	return slack.Coverage{}, command.Usagef("an earlier import has left no %s; pass --export=%s if it imported this "+
+		"export, so that removed messages stay removed, or --export=%s to add newer messages",
+		filepath.Base(r.coveragePath()), sameExport, laterExport)
 }
 
 func (r *run) saveCoverage(covered slack.Coverage) error {

@@ -62,7 +62,8 @@ func (r *run) addIDsWithoutSeed(ctx context.Context, cause error) error {
 	r.to.Report.Of("ids").Imported = int64(len(users) + len(channels))
 	r.env.Notef("without the first run's %s, only Slack's IDs were added: those of %d users, and of the %d channels "+
 		"that have imported messages", filepath.Base(r.seedPath()), len(users), len(channels))
-	if len(users) == 0 || r.flags.Backfill || r.Export.Newest > r.Covered.Until {
+	hasNewer := r.Export.Newest > r.Covered.Until && r.flags.Export != sameExport
+	if len(users) == 0 || r.flags.Backfill || hasNewer {
 		return refusal
 	}
 	return nil

@@ -10,19 +10,18 @@ type Coverage struct {
 	Until int64 `json:"until"`
 	// Days holds the newest ts in each day's file, in microseconds.
 	Days map[string]int64 `json:"days"`
+	// All covers the whole export of this run.
+	All bool `json:"-"`
 }
 
 func dayKey(c *conversation, day *entry) string { return c.id + "/" + path.Base(day.name) }
 
 // wasRemoved reports whether a message that the community lacks is one that an earlier run has imported.
 func (im *Import) wasRemoved(c *conversation, day *entry, ts timestamp) (bool, error) {
-	if !im.ledger.channels[im.channelID(c)] {
-		return false, nil
-	}
-	if int64(ts) <= im.Covered.Days[dayKey(c, day)] {
+	if im.Covered.All || int64(ts) <= im.Covered.Days[dayKey(c, day)] {
 		return true, nil
 	}
-	if ts.unix() >= im.Covered.Until {
+	if !im.ledger.channels[im.channelID(c)] || ts.unix() >= im.Covered.Until {
 		return false, nil
 	}
 	standIn, err := im.ledger.search(ts, c.id+"/"+ts.String()+"/"+missingSuffix)

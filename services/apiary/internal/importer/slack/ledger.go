@@ -31,7 +31,12 @@ type ledger struct {
 	count int64
 	// channels holds the IDs of the channels that have any event.
 	channels map[string]bool
+	// hasAuthors is set if one of the export's authors has any event, such as a profile.
+	hasAuthors bool
 }
+
+// IsRepeated reports whether Recall has found anything that an earlier run has imported.
+func (im *Import) IsRepeated() bool { return im.ledger.hasAuthors }
 
 func sourceHash(conversationAndTS string) [16]byte {
 	sum := sha256.Sum256([]byte(conversationAndTS))
@@ -58,6 +63,7 @@ func (im *Import) Recall(file *os.File, scan Scan) error {
 		if h, ok := ev.Channel(); ok && !im.ledger.channels[h] {
 			im.ledger.channels[strings.Clone(h)] = true
 		}
+		im.ledger.hasAuthors = im.ledger.hasAuthors || ours[ev.PubKey]
 		if ev.Kind != nostr.KindChat {
 			return nil
 		}
