@@ -67,6 +67,17 @@ func TestRestore_OpensAnArchiveWhosePassphraseFileWasNotDecoded(t *testing.T) {
 	}
 }
 
+func TestRestore_NeverPrintsAnIdentityGivenAsItsPath(t *testing.T) {
+	identity, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	key := identity.String()
+	for _, value := range []string{key, "# created by age-keygen\n" + key} {
+		_, err = (&Restore{Identity: value}).identities()
+		require.ErrorContains(t, err, "looks like a secret")
+		require.NotContains(t, err.Error(), key[20:40])
+	}
+}
+
 func TestRestore_ReadsEveryFormOfAnIdentity(t *testing.T) {
 	identity, err := age.GenerateX25519Identity()
 	require.NoError(t, err)

@@ -102,6 +102,10 @@ func (c *Restore) identities() ([]age.Identity, error) {
 	if c.Passphrase.IsSet() {
 		return passphraseIdentities(c.Passphrase)
 	}
+	lines := strings.Split(strings.TrimSpace(c.Identity), "\n") // age-keygen prints comments before the key
+	if err := config.CheckSecretPath(lines[len(lines)-1]); err != nil {
+		return nil, command.Usagef("--identity: %v", err)
+	}
 	text, err := charset.ReadFile(c.Identity, 1)
 	if err != nil {
 		return nil, err
