@@ -27,6 +27,8 @@ func TestAlerts(t *testing.T) {
 	for name, test := range map[string]func(*botFixture){
 		"page a group by its Slack ID":          testGroupSlackID,
 		"warn of a mention that reaches nobody": testMissedMention,
+		"warn of @channel in a thread":          testEveryoneInThread,
+		"warn of a mention that an update adds": testMentionInUpdate,
 		"keep a private channel's members":      testMissedMentionInPrivate,
 		"warn of a cut text or a dropped block": testLostContent,
 		"show a token's last refusal":           testLastRefusal,
@@ -159,6 +161,34 @@ func testMissedMention(f *botFixture) {
 
 	f.NoError(errOf(f.say(f.token, "general", "@nobody")))
 	f.Contains(f.listed(f.token).LastProblem, "@nobody", "the HTTP API records it too")
+}
+
+func testEveryoneInThread(f *botFixture) {
+	root := f.alert("hr", "<!channel> db down")
+	f.Empty(root.Warning)
+	reply := func(pairs ...string) slackReply {
+		return f.method("chat.postMessage", append(pairs, "channel", "hr", "thread_ts", root.TS)...)
+	}
+	f.Equal("mention_not_found", reply("text", "<!channel> still down").Warning)
+	f.Empty(reply("text", "<!channel> still down", "reply_broadcast", "true").Warning)
+	f.Empty(reply("text", "up").Warning)
+
+	hook := f.newHook("hr", false)
+	const body = `{"text":"<!here> db down","thread_ts":"db"}`
+	f.Empty(hook(body))
+	f.Contains(hook(body), "in a thread")
+}
+
+func testMentionInUpdate(f *botFixture) {
+	f.newGroup("oncall", nostrtest.PubKey("alice"))
+	ts := f.alert("hr", "<!here> deploying").TS
+	update := func(text string) string {
+		return f.method("chat.update", "channel", "hr", "ts", ts, "text", text).Warning
+	}
+	f.Empty(update("<!here> still deploying"))
+	f.Equal("mention_not_found", update("<!here> <!subteam^oncall> failed"))
+	f.Equal("mention_not_found", update("<@"+nostrtest.PubKey("alice").String()+"> failed"))
+	f.Empty(update("done"))
 }
 
 func testMissedMentionInPrivate(f *botFixture) {

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/mention"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
@@ -129,7 +130,7 @@ type reservation struct {
 }
 
 // deliver publishes a message once, and reports whether this call did so.
-func (s *Service) deliver(ctx context.Context, d delivery) (posted bool, err error) {
+func (s *Service) deliver(ctx context.Context, d *delivery) (posted bool, err error) {
 	posted, err = s.attempt(ctx, d)
 	if posted || err != nil || d.window > 0 {
 		return posted, err
@@ -144,7 +145,7 @@ func (s *Service) deliver(ctx context.Context, d delivery) (posted bool, err err
 // Ingest commits the event separately from this service's record of it. The first transaction
 // therefore fixes everything that the event's ID depends on. If the second one fails after the event
 // is stored, the retry publishes the same event, and ingest discards it.
-func (s *Service) attempt(ctx context.Context, d delivery) (posted bool, err error) {
+func (s *Service) attempt(ctx context.Context, d *delivery) (posted bool, err error) {
 	err = s.withLock(ctx, d.hook, func(tx pgx.Tx) error {
 		args := reserveArgs{
 			ID: d.hook.ID, Key: d.key, Now: time.Now().Unix(), MaxLead: nostr.MaxMessageLead,
@@ -175,7 +176,7 @@ func (s *Service) withLock(ctx context.Context, h *hook, fn func(pgx.Tx) error) 
 	})
 }
 
-func (s *Service) post(ctx context.Context, tx pgx.Tx, d delivery) (posted bool, err error) {
+func (s *Service) post(ctx context.Context, tx pgx.Tx, d *delivery) (posted bool, err error) {
 	thread := hashOf(d.message.Thread)
 	args := readDeliveryArgs{Webhook: d.hook.ID, Key: d.key, Thread: thread, Resolved: d.message.Resolved}
 	r, err := sqlReadDelivery(args).One(ctx, tx)
@@ -189,6 +190,9 @@ func (s *Service) post(ctx context.Context, tx pgx.Tx, d delivery) (posted bool,
 	}
 	if err != nil {
 		return false, err
+	}
+	if r.Root != nil && r.Mentions.Count(mention.EveryoneTag) > 0 {
+		d.problems = append(d.problems, problemInThread)
 	}
 	var b pgx.Batch
 	sqlFinish(d.hook.ID, d.key, d.window).Queue(&b)
@@ -209,7 +213,7 @@ func (s *Service) post(ctx context.Context, tx pgx.Tx, d delivery) (posted bool,
 }
 
 // publish returns the ID of the stored message.
-func (s *Service) publish(ctx context.Context, d delivery, r reservation) ([]byte, error) {
+func (s *Service) publish(ctx context.Context, d *delivery, r reservation) ([]byte, error) {
 	tags := nostr.Tags{
 		{"h", d.hook.Channel},
 		{kind.WebhookTag, d.hook.Name, d.hook.ID.String(), r.Nonce.String(), hex.EncodeToString(d.hook.Creator)},

@@ -18,7 +18,11 @@ import (
 // mentionRates limits a webhook's messages with mentions, on one replica.
 var mentionRates = limit.Rated(limit.Rate{Per: perWebhook, PerSecond: 0.1, Burst: 30})
 
-const problemLimited = "nobody was notified, because the webhook has sent too many mentions"
+// Problems with mentions.
+const (
+	problemLimited  = "nobody was notified, because the webhook has sent too many mentions"
+	problemInThread = "@channel and @here notify nobody in a thread"
+)
 
 // parse sets d.message. It converts the request again if ingest knows any of its Slack IDs.
 func (s *Service) parse(ctx context.Context, d *delivery, req payload.Request) (err error) {

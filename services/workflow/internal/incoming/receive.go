@@ -94,7 +94,7 @@ func (s *Service) Receive(ctx context.Context, req Request) error {
 	var posted bool
 	d, err := s.accept(ctx, req)
 	if err == nil {
-		posted, err = s.deliver(ctx, d)
+		posted, err = s.deliver(ctx, &d)
 	}
 	s.recordProblem(ctx, &d, err)
 	outcome := "posted"

@@ -24,7 +24,34 @@ var perTokenAndChannel = limit.Scope{Name: "token", Key: func(p limit.QuotaOwner
 // so a flood of one team's alerts does not silence another team's.
 var MentionRates = limit.Rated(limit.Rate{Per: perTokenAndChannel, PerSecond: 0.1, Burst: 30})
 
-const mentionsLimited = "nobody was notified, because the token has sent too many mentions to this channel"
+// Problems with mentions.
+const (
+	mentionsLimited  = "nobody was notified, because the token has sent too many mentions to this channel"
+	everyoneInThread = "@channel and @here notify nobody in a thread, unless the reply is also sent to the channel"
+	mentionInUpdate  = "a new mention notifies nobody in an update; post a message instead"
+)
+
+// missesEveryone reports whether ev mentions the whole channel, but is shown only in a thread.
+func missesEveryone(ev *nostr.Event) bool {
+	return ev.Tags.Count(mention.EveryoneTag) > 0 && ev.Tags.Count("e") > 0 && !ev.Tags.Has("broadcast", "1")
+}
+
+// addsMention reports whether the text of an update has a mention that the text before it lacks.
+func addsMention(before, after string) bool {
+	old := mentionsIn(before)
+	return slices.ContainsFunc(mentionsIn(after), func(name string) bool { return !slices.Contains(old, name) })
+}
+
+// mentionsIn returns the keys that text links to, and the first word of each name that it mentions.
+func mentionsIn(text string) (found []string) {
+	for _, key := range mention.Links(text) {
+		found = append(found, key.String())
+	}
+	for _, candidates := range mention.Candidates(text) {
+		found = append(found, mention.Fold(candidates[0]))
+	}
+	return found
+}
 
 // hasText reports whether an event of kind k has a message's text.
 func hasText(k nostr.Kind) bool { return kind.IsMessage(k) || k == nostr.KindMessageEdit }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -136,7 +137,9 @@ func (s *Server) slackHandler(m *httpapi.Mux) httpapi.RawHandler {
 func addWarnings(out fields, warnings []warning) {
 	var names, messages []string
 	for _, w := range warnings {
-		names = append(names, w.name)
+		if !slices.Contains(names, w.name) {
+			names = append(names, w.name)
+		}
 		messages = append(messages, "[WARN] "+w.detail)
 	}
 	out["warning"] = strings.Join(names, ",")

@@ -150,6 +150,9 @@ func (c *slackCall) keepOmitted(ctx context.Context, message nostr.ID, t *text) 
 	case !hasBody && !hasAttachments:
 		return errNoText
 	}
+	if addsMention(shown.Content, markdown.Join("\n\n", t.body, t.attachments)) {
+		c.result.warn(warnMissed, mentionInUpdate)
+	}
 	value, _ := shown.Tags.First(attachmentsTag)
 	offset, err := strconv.Atoi(value)
 	if err != nil || offset > len(shown.Content) {

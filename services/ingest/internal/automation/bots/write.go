@@ -135,6 +135,9 @@ func (s *Server) write(
 	if reach.Problem != "" {
 		o.warn(warnMissed, reach.Problem)
 	}
+	if kind.IsMessage(ev.Kind) && missesEveryone(ev) {
+		o.warn(warnMissed, everyoneInThread)
+	}
 	if s.limitMentions(ctx, community, o.channel, ev, reach) {
 		o.warn(warnLimited, mentionsLimited)
 	}
