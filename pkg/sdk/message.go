@@ -314,8 +314,8 @@ func (c *Client) Feed(ctx context.Context, limit int, types ...string) ([]Messag
 // render converts events to messages, in the same order.
 func (c *Client) render(ctx context.Context, events []Event) ([]Message, error) {
 	var related []Event
-	for ids := range slices.Chunk(convert(events, func(e Event) string { return e.ID.String() }), pageSize) {
-		for e, err := range c.Events(ctx, Tagged('e', ids, nostr.KindMessageEdit, nostr.KindReaction)) {
+	for targets := range slices.Chunk(convert(events, func(e Event) *nostr.Event { return e.Event }), pageSize) {
+		for e, err := range c.Events(ctx, referringTo(targets, nostr.KindMessageEdit, nostr.KindReaction)) {
 			if err != nil {
 				return nil, err
 			}
@@ -395,11 +395,15 @@ func target(e Event) (id string) {
 
 // LatestEdit returns the edit that clients show in place of a message, or nil if it has none.
 func (c *Client) LatestEdit(ctx context.Context, message nostr.ID) (*Event, error) {
-	for edit, err := range c.Events(ctx, Tagged('e', []string{message.String()}, nostr.KindMessageEdit)) {
+	return c.latestEdit(ctx, &nostr.Event{ID: message})
+}
+
+func (c *Client) latestEdit(ctx context.Context, message *nostr.Event) (*Event, error) {
+	for edit, err := range c.Events(ctx, referringTo([]*nostr.Event{message}, nostr.KindMessageEdit)) {
 		if err != nil {
 			return nil, err
 		}
-		if target(edit) == message.String() {
+		if target(edit) == message.ID.String() {
 			return &edit, nil
 		}
 	}
@@ -407,7 +411,8 @@ func (c *Client) LatestEdit(ctx context.Context, message nostr.ID) (*Event, erro
 }
 
 // EditMessage replaces the text of a message. Unlike publishing [Edit], it also takes effect if
-// there was another edit in the same second, and keeps the attachments that the latest edit has set.
+// there was another edit in the same second, and keeps the attachments that the latest edit has set. After a
+// short burst, it makes one edit a second, because the relay refuses edits that are dated far ahead.
 func (c *Client) EditMessage(ctx context.Context, message *nostr.Event, text string) (Receipt, error) {
 	edit, err := Edit(message, text)
 	if err != nil {
@@ -416,7 +421,7 @@ func (c *Client) EditMessage(ctx context.Context, message *nostr.Event, text str
 	if err := c.TagEmoji(ctx, edit); err != nil {
 		return Receipt{}, err
 	}
-	previous, err := c.LatestEdit(ctx, message.ID)
+	previous, err := c.latestEdit(ctx, message)
 	if err != nil {
 		return Receipt{}, err
 	}
@@ -425,12 +430,19 @@ func (c *Client) EditMessage(ctx context.Context, message *nostr.Event, text str
 		edit.Tags = slices.AppendSeq(edit.Tags, previous.Tags.All("imeta"))
 		edit.Tags = slices.AppendSeq(edit.Tags, previous.Tags.All("attachments"))
 	}
+	if edit.CreatedAt > time.Now().Unix()+nostr.MaxMessageLead {
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return Receipt{}, ctx.Err()
+		}
+	}
 	return c.Publish(ctx, edit)
 }
 
 // Unreact deletes the user's reaction to an event, or returns ErrNotFound.
 func (c *Client) Unreact(ctx context.Context, to *nostr.Event, reaction string) (Receipt, error) {
-	filter := Tagged('e', []string{to.ID.String()}, nostr.KindReaction)
+	filter := referringTo([]*nostr.Event{to}, nostr.KindReaction)
 	filter.Authors = []nostr.PubKey{c.PubKey()}
 	for event, err := range c.Events(ctx, filter) {
 		if err != nil {

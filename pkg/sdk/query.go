@@ -91,7 +91,11 @@ func Collect[T any](seq iter.Seq2[T, error]) ([]T, error) {
 
 // Event returns the event with the given ID, or ErrNotFound.
 func (c *Client) Event(ctx context.Context, id nostr.ID) (Event, error) {
-	event, found, err := c.latest(ctx, nostr.Filter{IDs: []nostr.ID{id}})
+	filter := nostr.Filter{IDs: []nostr.ID{id}}
+	event, found, err := c.latest(ctx, filter)
+	if err == nil && !found {
+		event, found, err = c.latestInSystemChannels(ctx, filter)
+	}
 	if err == nil && !found {
 		err = c.notFound("event", id)
 	}
