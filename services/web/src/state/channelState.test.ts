@@ -4,7 +4,7 @@ import type { Subscription } from "../relay/connection";
 import { type Event, Kind } from "../relay/events";
 import type { ChannelPage } from "../relay/schema";
 import { TestClock } from "../relay/testing";
-import { ChannelState } from "./channelState";
+import { ChannelState, withLoaded } from "./channelState";
 import { fakeEvent, heldRequests, settle } from "./testing";
 
 const metadata = (id: string, name = id, createdAt = 1) =>
@@ -124,4 +124,17 @@ test("a channel that was followed ahead, and that the user has left, can still b
   await clock.advance(0);
   await lists.take().answer(page(undefined, "left"));
   assert.deepEqual([channel("left")?.joined, lists.requests.length], [false, 0]);
+});
+
+test("a system channel can be opened, but no list has it", async () => {
+  const { lists, state, deliver, joined, channel } = setUp();
+  const system = metadata("config");
+  system.tags.push(["t", "system"]);
+  state.start([]);
+  await settle();
+  await lists.take().answer(page("member", "a", "config"));
+  await deliver(metadata("a"), system);
+  assert.equal(channel("config")?.joined, true);
+  assert.deepEqual(joined(), ["a"]);
+  assert.deepEqual(withLoaded([], state.store.getState().byId), [channel("a")]);
 });

@@ -121,10 +121,18 @@ function parseChannel(event: Event, membership: Membership, me: string, pins?: E
 }
 
 /** Leaves out system channels, which a link can open, but which hold programs' data and are not chats. */
+const listChats = (byId: Store["byId"]) =>
+  [...byId.values()].filter((channel): channel is Channel => channel !== null && channel.layout !== "system");
+
 function listJoined(byId: Store["byId"]): Channel[] {
-  return [...byId.values()]
-    .filter((channel): channel is Channel => Boolean(channel?.joined) && channel?.layout !== "system")
+  return listChats(byId)
+    .filter(({ joined }) => joined)
     .sort((a, b) => a.name.localeCompare(b.name) || a.id.localeCompare(b.id));
+}
+
+/** Adds the loaded channels to listed ones. They are more current, and include conversations. */
+export function withLoaded(listed: Channel[], byId: Store["byId"]): Channel[] {
+  return [...listed.filter(({ id }) => !byId.get(id)), ...listChats(byId)];
 }
 
 /** One tab's view of the channels. A channel appears once both its metadata and its membership are known. */

@@ -10,7 +10,14 @@ import { me } from "../relay/session";
 import { onOnline, publish, queryStored, subscribe, subscribeForever, useConnection } from "../relay/socket";
 import { systemClock } from "../relay/timers";
 import { flagsFilter, receiveFlags } from "./channelFlags";
-import { backingChannelTtl, type Channel, ChannelState, maxNotices, maxPageSize } from "./channelState";
+import {
+  backingChannelTtl,
+  type Channel,
+  ChannelState,
+  maxNotices,
+  maxPageSize,
+  withLoaded,
+} from "./channelState";
 import { unhideConversation } from "./hidden";
 import { refreshLists, type Source, useList, useReader } from "./lists";
 import { byName, isManager, markedName, useMyRole, useProfiles } from "./people";
@@ -103,14 +110,10 @@ const channelSource = (limit?: number): Source<Channel> => ({
 /** The channels that the user can see, without conversations. */
 export const visibleChannels = channelSource();
 
-/** Adds the loaded channels, which are more current and include conversations, and sorts all by name. */
+/** Applies withLoaded, and sorts by name. */
 function useWithLoaded(listed?: Channel[]) {
   const byId = useStore((store) => listed && store.byId);
-  return useMemo(() => {
-    if (!listed || !byId) return undefined;
-    const others = listed.filter(({ id }) => !byId.get(id));
-    return [...others, ...byId.values()].filter((channel) => channel !== null).sort(byName);
-  }, [listed, byId]);
+  return useMemo(() => listed && byId && withLoaded(listed, byId).sort(byName), [listed, byId]);
 }
 
 /** Returns at least the channels whose name matches a text. In a large community, that is the first page. */
