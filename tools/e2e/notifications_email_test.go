@@ -167,6 +167,7 @@ func TestNotifications_Email(t *testing.T) {
 		"refusals":     testEmailRefusals,
 		"doctor":       testEmailFromDoctor,
 		"spam":         testEmailLimits,
+		"system":       testEmailSkipsSystemChannels,
 	} {
 		t.Run(name, func(t *testing.T) { test(&emailFixture{newNotifyFixture(t, c), inbox}) })
 	}

@@ -226,6 +226,7 @@ func TestNotifications_Push(t *testing.T) {
 		"idle_messages":   testPushQueuesNothingInVain,
 		"reminders":       testPushReminders,
 		"erasure":         testPushErasure,
+		"system_channels": testPushSkipsSystemChannels,
 	} {
 		t.Run(name, func(t *testing.T) { test(newNotifyFixture(t, c)) })
 	}

@@ -147,6 +147,8 @@ func (o *leaverScene) writeMessages() {
 		new(any)))
 	o.must(bob.Save(ctx, o.reply.ID, "encrypted", time.Now().Add(time.Hour)))
 	o.must(bob.SendDM(ctx, o.mark("direct"), o.owner.PubKey()))
+	o.publish(o.olga.api, newSystemChannel("config", bob.PubKey()))
+	o.publish(bob, sdk.NewMessage("config", o.mark("system")))
 	o.publish(bob, sdk.NewForumPost("team", o.mark("post")))
 	o.publish(bob, &nostr.Event{Kind: nostr.KindCanvas, Content: o.mark("canvas"), Tags: nostr.Tags{{"h", "team"}}})
 	o.publish(o.tokenOf(o.bob), sdk.NewMessage("team", o.mark("assistant")))

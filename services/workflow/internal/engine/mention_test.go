@@ -1,13 +1,52 @@
 package engine
 
 import (
+	"context"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
+
+// ResolveMentions acts like an ingest whose channels have the members @owner and @bob.
+func (f *fixture) ResolveMentions(
+	_ context.Context, req *ingestv1.ResolveMentionsRequest, _ ...grpc.CallOption,
+) (*ingestv1.ResolveMentionsResponse, error) {
+	resp := &ingestv1.ResolveMentionsResponse{}
+	for _, name := range []string{"owner", "bob"} {
+		if strings.Contains(req.GetText(), "@"+name) {
+			resp.Tags = append(resp.Tags, &ingestv1.OverlayTag{Values: []string{"p", nostrtest.PubKey(name).String()}})
+		}
+	}
+	return resp, nil
+}
+
+// Buzz's agents take the tag for the owner's instruction, so a caller's text must not cause it.
+func TestSendMessage_MarksOnlyAWrittenMentionOfTheOwner(t *testing.T) {
+	f := newFixture(t)
+	for text, want := range map[string][]string{
+		"@owner, see": {owner.String()}, "@bob, see": nil, "@{{inputs.who}}, see": nil,
+	} {
+		hook := f.create("on: webhook", "{id: a, action: send_message, text: '"+text+"'}")
+		hook.Body = []byte(`{"who": "owner"}`)
+		f.messages = nil
+		f.finish(f.trigger(hook))
+		require.Len(t, f.messages, 1)
+		var marked []string
+		for _, tag := range f.messages[0].GetTags() {
+			if values := nostr.Tag(tag.GetValues()); values.Key() == "buzz:workflow-mention" {
+				marked = append(marked, values.Value())
+			}
+		}
+		require.Equal(t, want, marked, text)
+	}
+}
 
 func TestNameFilter_NamesOnlyTheChannelsPeople(t *testing.T) {
 	f := newFixture(t)
