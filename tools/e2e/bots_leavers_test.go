@@ -2,6 +2,7 @@ package e2e_test
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,6 +27,8 @@ func TestBots_AreNoWayIn(t *testing.T) {
 		"through a direct message":           testBotDirectMessages,
 		"through the author's server":        testBotCallsForAuthor,
 		"through the editor's server":        testBotCallsForEditor,
+		"after another admin's change":       testBotCallsForEarlierAuthor,
+		"after the same source is applied":   testBotStaysStoppedWhenApplied,
 		"through a slash command":            testBotCallsNoCommand,
 		"because an admin replaces a secret": testModeratorReplacesSecrets,
 		"because an admin stops them":        testModeratorStopsHidden,
@@ -113,6 +116,73 @@ func testBotCallsForEditor(f *botFixture) {
 	f.publish(bob, sdk.NewMessage("board", "persimmon"))
 	f.cluster.Settle(f.t, f.host)
 	f.Len(requests, 1)
+}
+
+// forwarder is a bot's workflow that sends the messages of Bob's channel to a server that Lea has chosen.
+type forwarder struct {
+	*botFixture
+	bob          teammate
+	site, source string
+	requests     chan struct{}
+}
+
+func (f *botFixture) newForwarder() *forwarder {
+	f.cluster.Set(f.t, f.host, api.Settings{OutgoingWebhooks: new(true)})
+	w := &forwarder{botFixture: f, bob: f.board(), requests: make(chan struct{}, 20)}
+	site, url := startReceiver(f.t, func(http.ResponseWriter, *http.Request) { w.requests <- struct{}{} })
+	w.site = site
+	w.source = "name: NAME\ntrigger: {on: command, command: NAME}\n" +
+		"steps: [{id: a, action: call_webhook, url: '" + url + "'}]"
+	f.publish(w.bob, sdk.AddMember("board", f.key.PubKey(), "admin"))
+	return w
+}
+
+func (w *forwarder) named(name string) string { return strings.ReplaceAll(w.source, "NAME", name) }
+
+// forwards reports whether the server receives a command.
+func (w *forwarder) forwards(name string) bool {
+	before := len(w.requests)
+	w.publish(w.bob, sdk.NewMessage("board", "/"+name))
+	w.cluster.Settle(w.t, w.host)
+	return len(w.requests) > before
+}
+
+// Bob's changes leave Lea's server in place.
+func testBotCallsForEarlierAuthor(f *botFixture) {
+	ctx := f.t.Context()
+	w := f.newForwarder()
+	f.give(f.signer, "board", w.named("edited"))
+	f.NoError(errOf(w.bob.api.ApplyWorkflow(ctx, "board", w.named("edited")+"\n# tidied", sdk.ApplyOptions{})))
+	keyed := f.give(f.signer, "board", w.named("keyed"))
+	secret := api.SecretValue{SecretRef: api.SecretRef{Workflow: keyed.ID, Name: "KEY"}, Origin: w.site, Value: "new"}
+	f.NoError(errOf(api.SetSecret.Call(ctx, w.bob.api, secret)))
+	moved, err := f.signer.ApplyWorkflow(ctx, "board", w.named("moved"), sdk.ApplyOptions{})
+	f.NoError(err)
+	move := api.WorkflowMove{ID: moved.ID, Bot: f.bot.PubKey, Source: w.named("moved") + "\n# tidied"}
+	f.NoError(errOf(api.MoveWorkflow.Call(ctx, w.bob.api, move)))
+	f.NoError(f.move(w.bob.api, f.give(f.signer, "board", w.named("reviewed")).ID))
+	running := func() []string {
+		names := []string{"edited", "keyed", "moved", "reviewed"}
+		return slices.DeleteFunc(names, func(name string) bool { return !w.forwards(name) })
+	}
+	f.Len(running(), 4)
+
+	f.publish(w.bob, sdk.RemoveMember("board", f.key.PubKey()))
+	f.Equal([]string{"reviewed"}, running())
+	f.Regexp("(?s)can no longer read.*`edited`.*`keyed`.*`moved`", f.readBy(w.bob.api))
+}
+
+// A deployment script applies every workflow again, and nobody looks at them.
+func testBotStaysStoppedWhenApplied(f *botFixture) {
+	w := f.newForwarder()
+	flow := f.give(f.signer, "board", w.named("ship"))
+	f.publish(w.bob, sdk.RemoveMember("board", f.key.PubKey()))
+	applied, err := w.bob.api.ApplyWorkflow(f.t.Context(), "board", w.named("ship"), sdk.ApplyOptions{})
+	f.NoError(err)
+	f.False(w.forwards("ship"))
+	f.Contains(applied.Warning, "stays stopped")
+	f.NoError(f.move(w.bob.api, flow.ID))
+	f.True(w.forwards("ship"))
 }
 
 func testBotCallsNoCommand(f *botFixture) {

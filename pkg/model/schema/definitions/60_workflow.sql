@@ -181,12 +181,23 @@ $$;
 REVOKE ALL ON FUNCTION workflow.is_unattended FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION workflow.is_unattended TO apiary_workflow, apiary_ingest;
 
+-- Returns one of a workflow's authors for whom it is unattended, or NULL. Any of them can have chosen its servers.
+CREATE OR REPLACE FUNCTION workflow.absent_author(community bigint, channel bigint, forwards_for bytea, coauthors bytea[])
+RETURNS bytea LANGUAGE plpgsql STABLE STRICT AS $$
+BEGIN
+    RETURN (SELECT author FROM unnest(array_prepend(forwards_for, coauthors)) AS author
+        WHERE workflow.is_unattended(community, channel, author) LIMIT 1);
+END
+$$;
+REVOKE ALL ON FUNCTION workflow.absent_author FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION workflow.absent_author TO apiary_workflow, apiary_ingest;
+
 -- A workflow exists for as long as its event and its channel do. Every way of deleting either one
 -- therefore stops the workflow in the same transaction.
 CREATE OR REPLACE VIEW workflow.live_definitions AS
 SELECT d.key, d.community_id, d.id, d.channel_id, d.owner, d.version, d.trigger_type, d.enabled, d.needs_admin,
     d.secret_hash, d.signing_key, d.next_fire_at, d.created_at, ch.h,
-    CASE WHEN workflow.is_unattended(d.community_id, d.channel_id, d.forwards_for) THEN ''
+    CASE WHEN workflow.absent_author(d.community_id, d.channel_id, d.forwards_for, d.coauthors) IS NOT NULL THEN ''
         ELSE coalesce(workflow.channel_role(d.community_id, d.channel_id, d.owner, true), '') END AS owner_role,
     d.suspended OR workflow.is_revoked(d.community_id, d.made_by) AS suspended
 FROM workflow.definitions d CROSS JOIN LATERAL (

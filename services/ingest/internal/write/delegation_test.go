@@ -53,7 +53,7 @@ var inertColumns = map[string][]string{
 		"ingest.credentials issued_by", "workflow.webhooks issued_by", "workflow.definitions issued_by",
 	},
 	"stops a bot's workflow while the person cannot read its private channel": {
-		"workflow.definitions forwards_for",
+		"workflow.definitions forwards_for coauthors",
 	},
 	"is void once its approver has lost their role": {"ingest.transfer_approvals pubkey approver successor"},
 	"needs the person's own access, a push device or an email address": {

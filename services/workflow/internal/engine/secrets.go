@@ -44,11 +44,10 @@ const isTrusted = `
     NOT workflow.is_revoked((SELECT community_id FROM workflow.definitions WHERE key = $1), made_by)`
 
 // sqlLockDefinition keeps the count in sqlPutSecret exact. A secret can decide who receives a request, so a bot's
-// workflow that passes messages on now does that for user $2. One that has stopped stays so, because replacing a
-// secret is no review of its servers.
+// workflow that passes messages on now also does that for user $2.
 var sqlLockDefinition = stmt.Exec2[uuid.UUID, nostr.PubKey](`
-UPDATE workflow.definitions SET forwards_for = CASE workflow.is_unattended(community_id, channel_id, forwards_for)
-    WHEN true THEN ''::bytea WHEN false THEN $2::bytea END
+UPDATE workflow.definitions SET coauthors = CASE WHEN forwards_for <> $2
+    THEN array_append(array_remove(coauthors, $2), $2) ELSE coauthors END
 WHERE key = $1`,
 	stmt.CrossesCommunities("definitions"))
 

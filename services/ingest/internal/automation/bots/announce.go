@@ -35,6 +35,9 @@ const (
 // maxTold limits the admins whom one notice addresses.
 const maxTold = 20
 
+// absentAuthor is the author for whom the workflow i is unattended, or NULL.
+const absentAuthor = `workflow.absent_author(i.community_id, i.channel_id, i.forwards_for, i.coauthors)`
+
 // stateOf returns the state of the row i. roles lists the channel roles with which it can act.
 func stateOf(owner, roles, hasSecret string) string {
 	return `CASE WHEN workflow.is_revoked(i.community_id, i.made_by) OR (workflow.channel_role(
@@ -49,7 +52,7 @@ var (
 	workflowState = `CASE WHEN NOT i.enabled OR i.suspended OR NOT EXISTS (
         SELECT FROM ingest.events_by_id(i.community_id, i.version) AS e
         WHERE ` + access.Live("i.community_id", "e", access.DatabaseTime) + `) THEN ''
-    WHEN workflow.is_unattended(i.community_id, i.channel_id, i.forwards_for) THEN '` + unattended + `'
+    WHEN ` + absentAuthor + ` IS NOT NULL THEN '` + unattended + `'
     ELSE ` + stateOf("i.owner",
 		`CASE WHEN i.needs_admin THEN '{owner,admin}' ELSE '{owner,admin,member,guest,bot}' END::text[]`,
 		"coalesce(i.secret_hash, i.signing_key) IS NOT NULL") + ` END`
@@ -94,15 +97,15 @@ var sqlRecordChannel = stmt.Query2[tenant.ID, int64, change](`
 WITH webhooks AS (
     UPDATE workflow.webhooks i SET announced = `+webhookState+`
     WHERE i.community_id = $1 AND i.channel_id = $2 AND i.announced <> `+webhookState+`
-    RETURNING announced, 'webhook' AS type, id, name, creator AS owner, issued_by, NULL::bytea AS forwards_for
+    RETURNING announced, 'webhook' AS type, id, name, creator AS owner, issued_by, NULL::bytea AS author
 ), workflows AS (
     UPDATE workflow.definitions i SET announced = `+workflowState+`
     WHERE i.community_id = $1 AND i.channel_id = $2 AND i.announced <> `+workflowState+`
-    RETURNING announced, 'workflow' AS type, id, name, owner, issued_by, forwards_for
+    RETURNING announced, 'workflow' AS type, id, name, owner, issued_by, `+absentAuthor+` AS author
 )
 SELECT q.announced AS state, q.type, q.name, q.id, q.owner,
     `+nameOf(`CASE q.announced WHEN '`+stopped+`' THEN q.owner WHEN '`+exposed+`' THEN q.issued_by
-        ELSE q.forwards_for END`)+` AS person
+        ELSE q.author END`)+` AS person
 FROM (TABLE webhooks UNION ALL TABLE workflows) AS q ORDER BY q.type, q.name`,
 	stmt.Uses("definitions_channel", "names_pkey", "webhooks_channel"))
 
@@ -206,7 +209,8 @@ func tellChannel(ctx context.Context, tx *txn.Tx, ch changedChannel) error {
 		section(changes, stopped, "These integrations have stopped, because their owner lost access or the session "+
 			"that made them was revoked. An admin of this channel can resume each one by moving it to a bot. Its URL stays."),
 		section(changes, unattended, "These workflows send this channel's messages elsewhere, and have stopped, because "+
-			"the person who set them up can no longer read it. An admin of this channel can check where each one sends "+
+			"a person who set them up or changed them can no longer read it. "+
+			"An admin of this channel can check where each one sends "+
 			"them, and resume it by moving it to its bot again."),
 		section(changes, exposed, "These integrations still work, but the person who issued their secrets no longer has "+
 			"access. "+remedy))

@@ -23,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/pkg/platform/stepup"
+	"github.com/apiary-relay/apiary/services/ingest/internal/automation/workflows"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity/credential"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -138,6 +139,8 @@ func (s *Server) moveWorkflow(
 	}
 	if in.RotateSecrets {
 		ev.Tags = append(ev.Tags, nostr.Tag{"rotate-secrets", "true"})
+	} else if in.Source == "" {
+		ev.Tags = append(ev.Tags, nostr.Tag{workflows.ReviewTag})
 	}
 	if err := s.checkLinks(ctx, c.Community, ev, m.H); err != nil {
 		return out, err

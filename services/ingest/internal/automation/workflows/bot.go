@@ -1,9 +1,11 @@
 package workflows
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"uuid"
 
 	"github.com/jackc/pgx/v5"
@@ -34,9 +36,9 @@ type inChannelRow struct {
 	OwnedByBot             bool
 	// Manages is true if the person may move or change the workflow.
 	Manages bool
-	// Author is the person who chose the workflow's servers. AuthorLeft is true if it may no longer pass messages on
-	// for them.
-	Author     []byte
+	// Authors are the people who can have chosen the workflow's servers. AuthorLeft is true if it may no longer pass
+	// messages on for one of them.
+	Authors    [][]byte
 	AuthorLeft bool
 	Source     string
 }
@@ -46,11 +48,13 @@ var sqlInChannel = stmt.Query[inChannelArgs, inChannelRow](`
 SELECT d.key, d.channel_id, d.owner, d.version, d.secret_hash, d.signing_key,
     `+access.Bot("@community", "d.owner")+` AS owned_by_bot,
     workflow.manages(@community, d.channel_id, d.owner, @person) AS manages,
-    a.author, workflow.is_unattended(@community, d.channel_id, a.author) AS author_left,
+    array_remove(array_prepend(a.author, a.coauthors), NULL) AS authors,
+    workflow.absent_author(@community, d.channel_id, a.author, a.coauthors) IS NOT NULL AS author_left,
     (SELECT v.source FROM workflow.versions v WHERE v.definition = d.key AND v.version = d.version)
 FROM workflow.live_definitions d CROSS JOIN LATERAL (
-    SELECT coalesce(forwards_for, owner) AS author FROM workflow.definitions
-    WHERE key = d.key AND community_id = @community OFFSET 0) AS a
+    SELECT coalesce(forwards_for, CASE WHEN NOT `+access.Bot("@community", "d.owner")+` THEN owner END) AS author,
+        coauthors
+    FROM workflow.definitions WHERE key = d.key AND community_id = @community OFFSET 0) AS a
 WHERE d.community_id = @community AND d.id = @id AND d.h = @h
     AND workflow.channel_role(@community, d.channel_id, @person, false) IS NOT NULL
 ORDER BY d.owner <> @person, d.created_at LIMIT 1`, stmt.Uses("definitions_id"))
@@ -62,8 +66,8 @@ type giveToBotArgs struct {
 	Bot       nostr.PubKey
 	// Issuer is nil if the issuer of the workflow's secrets stays the same.
 	Issuer *nostr.PubKey
-	// ForwardsFor is the person who chose the workflow's servers, or nil if it passes no messages on.
-	ForwardsFor []byte
+	// Authors is as in inChannelRow, or nil if the workflow passes no messages on.
+	Authors [][]byte
 }
 
 // sqlGiveToBot expires the former owner's event. If that was the bot's, the new one replaces it anyway.
@@ -71,7 +75,8 @@ var sqlGiveToBot = stmt.Exec[giveToBotArgs](`
 WITH expired AS (
     UPDATE ingest.events SET expires_at = ` + access.EraseNow + `
     WHERE community_id = @community AND id = @version AND pubkey <> @bot)
-UPDATE workflow.definitions d SET owner = @bot, forwards_for = @forwards_for,
+UPDATE workflow.definitions d SET owner = @bot, forwards_for = (@authors::bytea[])[1],
+    coauthors = coalesce((@authors::bytea[])[2:], '{}'),
     issued_by = coalesce(@issuer, d.issued_by,
         CASE WHEN NOT ` + access.Bot("@community", "d.owner") + ` THEN d.owner END)
 WHERE d.key = @key AND d.community_id = @community`)
@@ -89,8 +94,9 @@ type namesakeArgs struct {
 
 // sqlForgetForwarder must not set NULL, which would resume the workflows.
 var sqlForgetForwarder = stmt.Exec2[tenant.ID, nostr.PubKey](`
-UPDATE workflow.definitions SET forwards_for = ''
-WHERE community_id = $1 AND public.whole_community(community_id) AND forwards_for = $2`,
+UPDATE workflow.definitions SET forwards_for = '', coauthors = array_remove(coauthors, $2)
+WHERE community_id = $1 AND public.whole_community(community_id)
+    AND array_position(array_prepend(forwards_for, coauthors), $2) > 0`,
 	stmt.ScansCommunity("definitions"))
 
 func forgetForwarder(ctx context.Context, tx *txn.Tx) error {
@@ -104,18 +110,21 @@ func forwardsMessages(d *workflow.Definition) bool { return d.On.IsEvent() && d.
 const authorLeftWarning = "the workflow stays stopped, because it sends this channel's messages to servers that were " +
 	"chosen by someone who can no longer read them; check those servers, and move it to the bot again"
 
-// authorAfter returns the person for whom the workflow passes messages on once the person by has saved ev, and whether
-// that stops it. Neither a first move nor a rotation of its secrets is a review of its servers. After its author has
-// left, only a move that changes nothing resumes it.
-func (row inChannelRow) authorAfter(ev *nostr.Event, by nostr.PubKey) (author []byte, stopped bool) {
-	edits := ev.Content != row.Source
+// ReviewTag marks a bot's definition that a person has moved without giving a source or asking for new secrets.
+const ReviewTag = "reviewed"
+
+// authorsAfter returns the people for whom the workflow passes messages on once the person by has saved ev, and whether
+// that stops it. An edit can keep the servers that others chose, so it only adds an author. Moving a bot's workflow
+// again is the one way to replace them. Applying the same source is not, because scripts do that.
+func (row inChannelRow) authorsAfter(ev *nostr.Event, by nostr.PubKey) (authors [][]byte, stopped bool) {
+	isAuthor := slices.ContainsFunc(row.Authors, func(key []byte) bool { return bytes.Equal(key, by[:]) })
 	switch {
-	case edits && row.AuthorLeft:
-		return []byte{}, true // the earlier author must not resume an edit by returning
-	case edits, row.OwnedByBot && ev.Tags.Count("rotate-secrets") == 0:
-		return by[:], false
+	case len(row.Authors) == 0, row.OwnedByBot && ev.Tags.Count(ReviewTag) > 0:
+		return [][]byte{by[:]}, false
+	case ev.Content != row.Source && !isAuthor:
+		return append(row.Authors, by[:]), row.AuthorLeft
 	}
-	return row.Author, row.AuthorLeft
+	return row.Authors, row.AuthorLeft
 }
 
 // saveForOwner executes kind 30620, whether a person or a bot has signed it. A bot's token cannot publish that kind.
@@ -194,8 +203,8 @@ func (s save) giveToBot(ctx context.Context, tx *txn.Tx, row inChannelRow, by no
 	}
 	var warnings []string
 	if forwardsMessages(s.definition) {
-		author, stopped := row.authorAfter(tx.Event, by)
-		args.ForwardsFor = author
+		authors, stopped := row.authorsAfter(tx.Event, by)
+		args.Authors = authors
 		if stopped {
 			warnings = append(warnings, authorLeftWarning)
 		}

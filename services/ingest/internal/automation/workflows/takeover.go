@@ -26,7 +26,7 @@ WHERE community_id = $1 AND id = decode($2, 'hex') AND pubkey <> $3`)
 // sqlTakeOver remembers who received the webhook secret, which stays valid.
 var sqlTakeOver = stmt.Exec2[uuid.UUID, nostr.PubKey](`
 WITH cleared AS (DELETE FROM workflow.secrets WHERE definition = $1)
-UPDATE workflow.definitions SET owner = $2, taken_over_at = now(), forwards_for = NULL,
+UPDATE workflow.definitions SET owner = $2, taken_over_at = now(), forwards_for = NULL, coauthors = '{}',
     issued_by = CASE WHEN secret_hash IS NOT NULL THEN coalesce(issued_by, owner) END
 WHERE key = $1`,
 	stmt.Uses("secrets_pkey"), stmt.CrossesCommunities("definitions"))

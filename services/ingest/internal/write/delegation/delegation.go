@@ -208,9 +208,10 @@ WITH credentials AS (
         AND array_position(ARRAY[creator, issued_by], $2) > 0
 )
 UPDATE workflow.definitions
-SET owner = `+moved("owner")+`, issued_by = `+moved("issued_by")+`, forwards_for = `+moved("forwards_for")+`
+SET owner = `+moved("owner")+`, issued_by = `+moved("issued_by")+`, forwards_for = `+moved("forwards_for")+`,
+    coauthors = array_replace(coauthors, $2, $3)
 WHERE community_id = $1 AND public.whole_community(community_id)
-    AND array_position(ARRAY[owner, issued_by, forwards_for], $2) > 0`,
+    AND array_position(ARRAY[owner, issued_by, forwards_for] || coauthors, $2) > 0`,
 	stmt.ScansCommunity("credentials"), stmt.ScansCommunity("webhooks"), stmt.ScansCommunity("definitions"))
 
 func moved(column string) string {
