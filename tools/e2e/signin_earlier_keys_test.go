@@ -23,6 +23,7 @@ func TestEarlierKeys(t *testing.T) {
 	for name, run := range map[string]func(*company){
 		"a move keeps both keys' conversations": keepsConversationsInMove,
 		"a move keeps the integrations":         keepsIntegrationsInMove,
+		"a move keeps the email notifications":  keepsEmailInMove,
 		"a move loses no scheduled message":     losesNoSendInMove,
 		"a move takes no self-held key's place": takesNoSelfHeldPlace,
 		"a replacement keeps the key in escrow": keepsReplacedKey,
@@ -149,6 +150,23 @@ func keepsIntegrationsInMove(co *company) {
 	require.NoError(co, co.as(first).DeleteWorkflow(ctx, untouched.ID))
 	require.EqualValues(co, 1,
 		co.count(`SELECT FROM workflow.live_events WHERE community_id = @community AND kind = 30620`))
+}
+
+func keepsEmailInMove(co *company) {
+	ctx := co.Context()
+	first := co.unlinkedMember("ada")
+	second := co.session("ada", "")
+	require.NoError(co, errOf(api.SetPreferences.Call(ctx, second, api.PreferencesChange{Keywords: &[]string{"outage"}})))
+	// This relay has no mail server, with which it could verify an address.
+	co.count(`INSERT INTO workflow.email_addresses (community_id, pubkey, address, token, made_by)
+SELECT community_id, issuer, 'ada@example.com', 'token', id FROM ingest.credentials WHERE community_id = @community`)
+	co.mustMove(first, "ada")
+
+	account, err := api.GetNotifications.Call(ctx, co.as(first), api.Empty{})
+	require.NoError(co, err)
+	require.Equal(co, []string{"outage"}, account.Preferences.Keywords)
+	require.Equal(co, "ada@example.com", account.Email.Address)
+	require.True(co, account.Email.Subscribed)
 }
 
 // Signing in proves only a key in escrow. Otherwise, whoever steals an account would get a key's private channels.

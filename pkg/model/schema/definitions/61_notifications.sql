@@ -184,6 +184,24 @@ $$;
 REVOKE ALL ON FUNCTION workflow.current_url FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION workflow.current_url TO apiary_workflow;
 
+-- Gives a user's preferences and email address to another key of theirs, unless that has its own. Devices stay behind,
+-- because they are signed in with the first key.
+CREATE OR REPLACE FUNCTION workflow.move_subscriber(community bigint, old_key bytea, new_key bytea) RETURNS void
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off AS $$
+BEGIN
+    INSERT INTO workflow.subscribers (community_id, pubkey, base_url, preferences, keywords, watched, terms)
+    SELECT community, new_key, s.base_url, s.preferences, s.keywords, s.watched, s.terms FROM workflow.subscribers s
+    WHERE s.community_id = community AND s.pubkey = old_key
+    ON CONFLICT DO NOTHING;
+    WITH moved AS (DELETE FROM workflow.email_addresses WHERE community_id = community AND pubkey = old_key RETURNING *)
+    INSERT INTO workflow.email_addresses (community_id, pubkey, address, token, subscribed, verified_at, made_by)
+    SELECT community, new_key, a.address, a.token, a.subscribed, a.verified_at, a.made_by FROM moved a
+    ON CONFLICT DO NOTHING;
+END
+$$;
+REVOKE ALL ON FUNCTION workflow.move_subscriber FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION workflow.move_subscriber TO apiary_ingest;
+
 -- Exports
 -- =======
 

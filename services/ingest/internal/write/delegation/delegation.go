@@ -218,8 +218,13 @@ func moved(column string) string {
 	return `CASE ` + column + ` WHEN $2::bytea THEN $3::bytea ELSE ` + column + ` END`
 }
 
-// Move gives a key's tokens, workflows and webhooks to another key of the same person, without stopping them. The
-// first key must have no session left. It requires the community lock.
+var sqlMoveSubscriber = stmt.Exec3[tenant.ID, nostr.PubKey, nostr.PubKey](`SELECT workflow.move_subscriber($1, $2, $3)`)
+
+// Move gives a key's tokens, workflows, webhooks and email notifications to another key of the same person, without
+// stopping them. The first key must have no session left. It requires the community lock.
 func Move(ctx context.Context, tx *txn.Tx, from, to nostr.PubKey) error {
+	if err := tx.Run(ctx, "move notifications", sqlMoveSubscriber(tx.Community, from, to)); err != nil {
+		return err
+	}
 	return tx.Run(ctx, "move delegations", sqlMove(tx.Community, from, to))
 }
