@@ -105,6 +105,25 @@ func TestResolveReport_NeedsAReporterWhoCouldRead(t *testing.T) {
 	require.False(t, f.hasLiveFile())
 }
 
+func TestResolveReport_SanctionsOnlyAFilesUploader(t *testing.T) {
+	f := newDen(t)
+	f.PutMember(f.Community, "ben", policy.RoleMember)
+	harmless := blossom.Hash{8}
+	f.Exec(`INSERT INTO media.blobs VALUES ($1, $2, 'other', 1, 1, 'text/plain', 'txt')`, harmless[:])
+	f.Exec(`INSERT INTO media.uploads VALUES ($1, $2, $3, 1, 1)`, harmless[:], storetest.Key("ben"))
+	bob := storetest.P("bob")
+	require.False(t, f.resolve("eve", "ban", f.fileTag(), bob).Accepted(), "no reader has reported the file")
+	for _, action := range []string{"ban", "kick", "timeout"} {
+		require.False(t, f.resolve("ann", action, f.fileTag(), storetest.P("ben")).Accepted(), action)
+	}
+	both := f.resolve("ann", "ban", nostrtest.Tag("x", harmless.String()), f.fileTag(), storetest.P("ben"))
+	require.False(t, both.Accepted())
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys`))
+
+	require.Zero(t, f.resolve("ann", "ban", f.fileTag(), bob))
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys WHERE pubkey = $1`, storetest.Key("bob")))
+}
+
 func TestAllowEvent_BringsBackOnlyWhatTheModeratorMayActOn(t *testing.T) {
 	f := newDen(t)
 	f.MustSend("ann", nostr.KindReport, "", idTag(f.message))

@@ -90,6 +90,9 @@ var (
 	// ReportAuthorUnknown rejects a sanction for a report about an event that the relay cannot attribute.
 	ReportAuthorUnknown = policy.Invalid("the reported event was not found, so its author is unknown; " +
 		"dismiss the report, and sanction the person directly if you know who it was").WithCode(errcode.AuthorUnknown)
+	// ReportUploaderUnknown rejects a sanction for a report about files that its user is not known to have uploaded.
+	ReportUploaderUnknown = policy.Invalid("the reported file was not found among that person's uploads; " +
+		"dismiss the report, and sanction the person directly if you know who it was").WithCode(errcode.AuthorUnknown)
 )
 
 // ResolveReport is the payload of kind 9044, which decides a report (NIP-56) and applies the
@@ -207,6 +210,8 @@ func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target
 	switch {
 	case target.pubkey == nil && target.event != nil:
 		return ReportAuthorUnknown, nil
+	case target.pubkey == nil && len(target.blobs) > 0:
+		return ReportUploaderUnknown, nil
 	case target.pubkey == nil:
 		return ReportHasNoUser, nil
 	}
@@ -279,8 +284,35 @@ type reportTarget struct {
 	blobs  []blossom.Hash
 }
 
+// sqlUploaded reports whether user @user has uploaded blob @hash, if moderator @moderator may act on it.
+var sqlUploaded = stmt.Query[uploadedArgs, bool](`
+SELECT ` + access.UploadedFile("@community", "@hash", "@user") + `
+    AND ` + access.ModeratedFile("@community", "@hash", "@moderator"))
+
+type uploadedArgs struct {
+	Community       tenant.ID
+	Hash            []byte
+	User, Moderator nostr.PubKey
+}
+
+// checkUploader forgets the user unless they have uploaded all of the blobs. A reporter could otherwise add one of a
+// bystander's files to the offending one.
+func (t *reportTarget) checkUploader(ctx context.Context, tx *txn.Tx) error {
+	for i := 0; i < len(t.blobs) && t.pubkey != nil; i++ {
+		args := uploadedArgs{Community: tx.Community, Hash: t.blobs[i][:], User: *t.pubkey, Moderator: tx.Actor}
+		switch uploaded, err := sqlUploaded(args).One(ctx, tx.Conn); {
+		case err != nil:
+			return fmt.Errorf("read upload: %w", err)
+		case !uploaded:
+			t.pubkey = nil
+		}
+	}
+	return nil
+}
+
 // readReportTarget looks up a report. Only the reporter vouches for the p tag, so the user of a report about an
 // event is that event's author. There is none unless the event is still stored, and the moderator may act on it.
+// The user of a report about blobs must have uploaded them.
 func readReportTarget(ctx context.Context, tx *txn.Tx, report nostr.ID) (target reportTarget, found bool, err error) {
 	var raw commitlog.JSON
 	switch err := sqlReport(tx.Community, report).Scan(ctx, tx.Conn, &raw); {
@@ -305,8 +337,9 @@ func readReportTarget(ctx context.Context, tx *txn.Tx, report nostr.ID) (target 
 	}
 	text, _ := ev.Tags.First("e")
 	id, err := nostr.ParseID(text)
-	if err != nil {
-		return target, true, nil //nolint:nilerr // the report references no event
+	if err != nil { // the report references no event
+		err = target.checkUploader(ctx, tx)
+		return target, true, err
 	}
 	target.event = &id
 	target.pubkey = nil
