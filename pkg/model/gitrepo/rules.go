@@ -91,19 +91,25 @@ func (r Rule) matches(ref string) bool {
 // Rules are a repository's protection rules.
 type Rules []Rule
 
+// Of returns one rule with the restrictions of all that have exactly the given pattern.
+func (rules Rules) Of(pattern string) Rule {
+	all := Rule{Pattern: pattern}
+	for _, r := range rules {
+		if r.Pattern == pattern {
+			all.MinRole = higher(all.MinRole, r.MinRole)
+			all.NoForcePush = all.NoForcePush || r.NoForcePush
+			all.NoDelete = all.NoDelete || r.NoDelete
+			all.RequirePatch = all.RequirePatch || r.RequirePatch
+		}
+	}
+	return all
+}
+
 // Weakens reports whether replacing old with rules may permit an update that old rejects. It compares the rules of
 // each pattern, so replacing a pattern with a wider one counts too.
 func (rules Rules) Weakens(old Rules) bool {
 	return slices.ContainsFunc(old, func(was Rule) bool {
-		var now Rule
-		for _, r := range rules {
-			if r.Pattern == was.Pattern {
-				now.MinRole = higher(now.MinRole, r.MinRole)
-				now.NoForcePush = now.NoForcePush || r.NoForcePush
-				now.NoDelete = now.NoDelete || r.NoDelete
-				now.RequirePatch = now.RequirePatch || r.RequirePatch
-			}
-		}
+		now := rules.Of(was.Pattern)
 		return !now.MinRole.AtLeast(was.MinRole) || was.NoForcePush && !now.NoForcePush ||
 			was.NoDelete && !now.NoDelete || was.RequirePatch && !now.RequirePatch
 	})

@@ -18,7 +18,7 @@ import (
 // ByOperator is the scope of an offboarding that only the operator can reverse.
 const ByOperator = "operator"
 
-// Act is an erasure or a revocation. It holds only keys, IDs, roles, times, networks and the values of settings.
+// Act is an erasure or a revocation. It holds only keys, IDs, roles, times, networks, settings and branch rules.
 type Act struct {
 	Kind   Kind   `json:"kind"`
 	Target string `json:"target,omitempty"`

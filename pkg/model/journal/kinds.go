@@ -130,15 +130,19 @@ var (
 	EditWorkflow = define("edit-workflow", "disable the workflow TARGET, which sends data out and was edited",
 		`EXISTS (`+running+` AND EXISTS (SELECT FROM workflow.definitions saved JOIN workflow.versions v
         ON v.definition = saved.key AND v.version = saved.version
-    WHERE saved.key = d.key AND encode(v.version, 'hex') <> a.value AND v.source ~ 'send_dm|call_webhook'))`)
+    WHERE saved.key = d.key AND encode(v.version, 'hex') <> a.value
+        AND (saved.needs_admin OR v.source ~ 'send_dm')))`)
 	ChangeSecret = define("change-secret", "disable the workflow TARGET, whose secrets must be set again",
 		`EXISTS (`+running+` AND EXISTS (SELECT FROM workflow.secrets WHERE definition = d.key))`)
 
 	DeleteRepository = define("delete-repository", "delete the repository TARGET", inForce+`EXISTS (`+repository+`)`)
-	// MoveRepository has the latest channel. Everyone could join an open one.
+	// MoveRepository has the latest channel. One that is open in the database may have become private since.
 	MoveRepository = define("move-repository", "put the repository TARGET in the trash, because it has moved to VALUE",
 		inForce+`EXISTS (`+repository+` AND NOT EXISTS (SELECT FROM ingest.channels ch
-    WHERE ch.community_id = $1 AND ch.h = a.value AND (ch.id = channel_id OR ch.visibility = 'open')))`)
+    WHERE ch.community_id = $1 AND ch.h = a.value AND ch.id = channel_id))`)
+	// Protect has the latest gitrepo.Rule of a pattern, as JSON.
+	Protect = define("protect", "protect SCOPE in the repository TARGET",
+		inForce+`EXISTS (`+repository+` AND NOT rules @> jsonb_build_array(a.value::jsonb))`)
 )
 
 // Anyone is the target of an Unprompt that ends an agent's being open to all members.

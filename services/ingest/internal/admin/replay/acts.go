@@ -125,6 +125,7 @@ func (r Replayer) Repeaters() map[journal.Kind]Repeater {
 
 		journal.DeleteRepository: onTarget(repos.Trash),
 		journal.MoveRepository:   onTarget(repos.Trash), // moving it would give the new channel access
+		journal.Protect:          repos.RepeatProtection,
 	}
 }
 

@@ -148,6 +148,9 @@ func (s *Store) save(ctx context.Context, tx *txn.Tx, a gitrepo.Announcement) (p
 			return policy.Verdict{}, err
 		}
 	}
+	if err := journalRules(ctx, tx, current.Rules, a); err != nil {
+		return policy.Verdict{}, err
+	}
 	return policy.Verdict{}, store(ctx, tx, saveArgs{
 		Community: tx.Community, Name: a.Name, Actor: tx.Actor, ChannelID: row.ID, Announcement: tx.Event.ID,
 		Rules: a.Rules, DefaultBranch: a.DefaultBranch,
