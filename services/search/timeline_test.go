@@ -77,3 +77,55 @@ FROM generate_series($4::int, $4 + $5::int - 1) AS n`,
 		require.Less(t, entriesRead()-before, 200, name)
 	}
 }
+
+// The page looks for a thread only where its scan has passed one, so each limit ends the scan at another row.
+func TestReadPage_SummarizesEveryThreadOfATimeline(t *testing.T) {
+	s, db := newService(t, testConfig())
+	community := db.Community(t, "open")
+	db.Channel(t, community, "lobby", "open")
+	const messages = 6
+	post := func(author nostr.PubKey, first, count int) {
+		db.Load(t, community, `
+SELECT sha256(('event' || n)::bytea), $2::bytea, 9, extract(epoch FROM now())::bigint,
+    (SELECT id FROM ingest.channels WHERE community_id = $1), $5::bytea
+FROM generate_series($3::int, $3 + $4::int - 1) AS n`, author[:], first, count, chatAt(1, "").AppendJSON(nil))
+	}
+	post(member, 0, messages)
+	roots := []int{0, 2, 3, 5}
+	for _, n := range roots {
+		root := fixture.EventID(n)
+		author := nostr.PubKey{byte(1 + n)}
+		post(author, messages+n, 1)
+		db.Exec(t, addReplies, root[:], author[:])
+	}
+	late := fixture.EventID(3) // it was imported after its reply
+	db.Exec(t, `UPDATE ingest.events SET imported = true, created_at = ingest.arrival(created_at, committed_at, false)
+WHERE community_id = $1 AND id = $2`, int64(community), late[:])
+	db.Exec(t, `UPDATE ingest.reply_counts SET seq = -seq WHERE community_id = $1 AND id = $2`, int64(community), late[:])
+
+	summarized := func(rows *searchv1.TimelineRows) (ids []nostr.ID) {
+		page, err := s.ReadPage(t.Context(), &searchv1.ReadPageRequest{
+			Community: int64(community), Principal: principal(member), Channel: "lobby", Summaries: true,
+			Rows: &searchv1.ReadPageRequest_Timeline{Timeline: rows},
+		})
+		require.NoError(t, err)
+		require.Len(t, page.GetRows(), int(rows.GetLimit()))
+		for _, thread := range page.GetThreads() {
+			ids = append(ids, nostr.ID(thread.GetRoot()))
+		}
+		return ids
+	}
+	rootsAmong := func(first, count int) (ids []nostr.ID) {
+		for _, n := range roots {
+			if first <= n && n < first+count {
+				ids = append(ids, fixture.EventID(n))
+			}
+		}
+		return ids
+	}
+	oldest := fixture.EventID(0)
+	for limit := 1; limit < messages; limit++ {
+		require.Equal(t, rootsAmong(messages-limit, limit), summarized(&searchv1.TimelineRows{Limit: uint32(limit)}))
+		require.Equal(t, rootsAmong(1, limit), summarized(&searchv1.TimelineRows{Limit: uint32(limit), After: oldest[:]}))
+	}
+}

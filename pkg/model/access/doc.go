@@ -47,7 +47,7 @@
 //   - Go, for callers that have already loaded the facts: the methods of [User] and [Seat], and [GuestReads].
 //   - SQL about one key: functions such as [Admitted] and [SeesChannel].
 //   - SQL about the keys of a connection: [ReaderCTE] and the fragments that use it, such as
-//     [VisibleEvent].
+//     [VisibleEvent]. Later statements of the same snapshot can use [ForResolved].
 //
 // The SQL forms are embedded in the caller's statement, so that permissions and data come from one
 // snapshot. They depend on the views ingest.effective_members, ingest.effective_bans and

@@ -27,6 +27,9 @@ const (
 	readerKeys   = `(SELECT keys FROM reader)::bytea[]`
 	readerGuest  = `(SELECT is_guest FROM reader)`
 
+	readerModerator = `(SELECT is_moderator FROM reader)`
+	anyoneVanished  = `(SELECT has_vanished FROM reader)`
+
 	// ReaderAdmitted is true if the reader has access to the community. The other fragments do not
 	// repeat this check.
 	ReaderAdmitted = `(SELECT admitted FROM reader)`
@@ -87,7 +90,7 @@ var (
                 FROM unnest(` + readerKeys + `) AS own (key)) && ` + channelsOf("@community", "e.pubkey") + `)`
 
 	// NotVanished is true unless a NIP-62 vanish request from its author covers event e.
-	NotVanished = `(NOT (SELECT has_vanished FROM reader) OR NOT ` +
+	NotVanished = `(NOT ` + anyoneVanished + ` OR NOT ` +
 		Vanished("@community", "e.pubkey", "e.created_at") + `)`
 
 	// InAudience is true if the reader is in event e's audience. Its Go form is kind.AudienceOf, and
@@ -96,7 +99,7 @@ var (
 	InAudience = `(e.kind <> ALL (` + kindsWhere(func(r kind.Readers) bool { return r != kind.Public }) + `)
             AND (NOT ` + Confined("e") + ` OR e.pubkey = ANY (` + readerKeys + `) OR e.audience && ` + readerKeys + `)
         OR (e.kind = ANY (` + kindsWhere(includesAuthor) + `) AND e.pubkey = ANY (` + readerKeys + `))
-        OR (e.kind = ANY (` + kindsWith(kind.Moderators) + `) AND (SELECT is_moderator FROM reader))
+        OR (e.kind = ANY (` + kindsWith(kind.Moderators) + `) AND ` + readerModerator + `)
         OR (e.kind = ANY (` + kindsWith(kind.Shared) + `) AND e.audience IS NULL)
         OR (e.kind = ANY (` + kindsWith(kind.Parties, kind.Owner) + `) AND EXISTS (
             SELECT FROM unnest(` + readerKeys + `) AS q (key)

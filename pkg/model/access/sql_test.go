@@ -263,7 +263,7 @@ var readerProbes = []probe{
 
 // unprobed lists the exported names that hold no rule of their own.
 var unprobed = slices.Concat(systemGoForms,
-	[]string{"DatabaseTime", "EraseNow", "ReaderAdmitted", "UnexpiredEvent", "VisibleGiven"})
+	[]string{"DatabaseTime", "EraseNow", "ForResolved", "ReaderAdmitted", "UnexpiredEvent", "VisibleGiven"})
 
 // requestedChannels is the value of @channels.
 var requestedChannels = []string{"lobby", "team", "deleted"}

@@ -52,11 +52,13 @@ type builder struct {
 	observe  store.Observer
 
 	page *searchv1.ReadPageResponse
-	// rows includes the placeholders. targets are the events whose related events belong to the page.
-	rows, targets []nostr.ID
-	bytesLeft     int64
-	// channelID is the surrogate key of a timeline's channel, which the reader can read.
+	// roots are the rows and placeholders that can have a thread. targets are the events whose related events belong
+	// to the page.
+	roots, targets []nostr.ID
+	bytesLeft      int64
+	// channelID is the surrogate key of a timeline's channel, which the resolved reader can read.
 	channelID int64
+	resolved  access.Resolved
 }
 
 // Read returns a page. Only a request with History fails with fault.NotFound.
@@ -118,12 +120,15 @@ func (b *builder) readHistory(ctx context.Context) error {
 	}
 	b.page = &searchv1.ReadPageResponse{Admitted: true, Readable: true, HasOlder: found.HasOlder, More: found.HasNewer}
 	b.channelID = found.ChannelID
+	b.resolved = found.Reader
 	for i, row := range found.List {
+		if row.MayBeRoot {
+			b.roots = append(b.roots, row.ID)
+		}
 		if row.Body != nil {
 			b.addRow(row.ID, row.Body)
 			continue
 		}
-		b.rows = append(b.rows, row.ID)
 		b.page.Placeholders = append(b.page.Placeholders,
 			&searchv1.Placeholder{Id: row.ID[:], Index: uint32(i), ArrivedAt: row.ArrivedAt})
 	}
@@ -152,6 +157,7 @@ func (b *builder) readWindow(ctx context.Context) error {
 	}
 	for _, e := range found {
 		b.addRow(e.ID, e.Raw)
+		b.roots = append(b.roots, e.ID)
 	}
 	return nil
 }
@@ -171,13 +177,13 @@ func (b *builder) decodeRows(rows [][]byte) error {
 			return fmt.Errorf("decode stored event: %w", err)
 		}
 		b.addRow(e.ID, raw)
+		b.roots = append(b.roots, e.ID)
 	}
 	return nil
 }
 
 func (b *builder) addRow(id nostr.ID, raw []byte) {
 	b.page.Rows = append(b.page.Rows, raw)
-	b.rows = append(b.rows, id)
 	b.targets = append(b.targets, id)
 	b.bytesLeft -= int64(len(raw))
 }

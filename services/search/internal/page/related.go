@@ -24,9 +24,8 @@ const (
 // maxParticipants matches the limit in the thread summaries that ingest publishes.
 const maxParticipants = 10
 
-type relatedArgs struct {
-	access.Reader
-	Channel                 string
+// relatedScan holds the parameters of selectRelated.
+type relatedScan struct {
 	Targets                 []nostr.ID
 	Kinds                   []nostr.Kind
 	Budget, Limit, MaxBytes int64
@@ -37,10 +36,35 @@ type relatedRow struct {
 	Body commitlog.JSON
 }
 
-// sqlRelated selects the events of @kinds whose e tag names one of @targets, newest first. They must be in @channel,
-// unless that is empty. Every reply names its root, so the scan uses the index that has the kinds. One target
-// can use a tenth of the budget, and its edits come before its reactions.
-var sqlRelated = stmt.Query[relatedArgs, relatedRow](access.ReaderCTE+`,
+type relatedArgs struct {
+	access.Reader
+	relatedScan
+	Channel string
+}
+
+// sqlRelated selects the related events in @channel, or anywhere if that is empty.
+var sqlRelated = stmt.Query[relatedArgs, relatedRow](access.ReaderCTE+`,`+selectRelated(access.ReaderAdmitted+` AND CASE
+        WHEN @channel::text = '' THEN `+access.VisibleEvent+`
+        ELSE e.channel_id = (
+                SELECT ch.id FROM ingest.channels_by_h(@community, @channel) AS ch WHERE `+access.ReadableChannel+`)
+            AND `+access.VisibleInChannel+` END`), stmt.Uses("event_tags_kind"))
+
+type timelineRelatedArgs struct {
+	access.Resolved
+	relatedScan
+	ChannelID int64
+}
+
+// sqlTimelineRelated is sqlRelated for a snapshot in which the reader was found to have access to @channel_id.
+var sqlTimelineRelated = stmt.Query[timelineRelatedArgs, relatedRow](
+	`WITH`+selectRelated(`e.channel_id = @channel_id AND `+access.ForResolved(access.VisibleInChannel)),
+	stmt.Uses("event_tags_kind"))
+
+// selectRelated continues a WITH clause. It selects the visible events of @kinds whose e tag names one of @targets,
+// newest first. Every reply names its root, so the scan uses the index that has the kinds. One target can use a tenth
+// of the budget, and its edits come before its reactions.
+func selectRelated(visible string) string {
+	return `
 tagged AS (
     SELECT DISTINCT k.ord, k.seq FROM unnest(@targets::bytea[]) AS q (id) CROSS JOIN LATERAL (
         SELECT k.ord, k.seq FROM ingest.event_tags k
@@ -56,13 +80,10 @@ tagged AS (
 SELECT id, body FROM (
     SELECT e.id, e.body, sum(e.size) OVER (ORDER BY k.ord DESC ROWS UNBOUNDED PRECEDING) - e.size AS bytes_before
     FROM tagged k CROSS JOIN ingest.events_by_seq(@community, k.seq) AS e
-    WHERE `+access.ReaderAdmitted+` AND CASE
-        WHEN @channel::text = '' THEN `+access.VisibleEvent+`
-        ELSE e.channel_id = (
-                SELECT ch.id FROM ingest.channels_by_h(@community, @channel) AS ch WHERE `+access.ReadableChannel+`)
-            AND `+access.VisibleInChannel+` END
+    WHERE ` + visible + `
     ORDER BY k.ord DESC LIMIT @limit
-) AS related WHERE bytes_before < @max_bytes`, stmt.Uses("event_tags_kind"))
+) AS related WHERE bytes_before < @max_bytes`
+}
 
 // queueRelated adds the events that change how the targets are displayed.
 func (b *builder) queueRelated(batch *pgx.Batch) {
@@ -73,10 +94,17 @@ func (b *builder) queueRelated(batch *pgx.Batch) {
 	if b.History == nil { // no page has a deleted event, but Buzz's protocol includes the deletions
 		kinds = append(kinds, nostr.KindDeletion, nostr.KindDeleteEvent)
 	}
-	sqlRelated(relatedArgs{
-		Reader: b.Reader, Channel: b.Channel, Targets: b.targets, Kinds: kinds,
+	scan := relatedScan{
+		Targets: b.targets, Kinds: kinds,
 		Budget: b.snapshot.Budget(), Limit: maxRelated, MaxBytes: min(b.bytesLeft, maxRelatedBytes),
-	}).QueueEach(batch, func(row relatedRow) error {
+	}
+	var related *stmt.Rows[relatedRow]
+	if b.History != nil {
+		related = sqlTimelineRelated(timelineRelatedArgs{Resolved: b.resolved, relatedScan: scan, ChannelID: b.channelID})
+	} else {
+		related = sqlRelated(relatedArgs{Reader: b.Reader, relatedScan: scan, Channel: b.Channel})
+	}
+	related.QueueEach(batch, func(row relatedRow) error {
 		if !slices.Contains(b.targets, row.ID) {
 			b.page.Related = append(b.page.Related, row.Body)
 		}
@@ -130,10 +158,10 @@ ORDER BY q.n`, stmt.Uses("replies_expiring", "replies_root"))
 
 // queueThreads adds the summaries of the rows, which the reader was found to have access to in this snapshot.
 func (b *builder) queueThreads(batch *pgx.Batch) {
-	if !b.Summaries || len(b.rows) == 0 {
+	if !b.Summaries || len(b.roots) == 0 {
 		return
 	}
-	args := threadsArgs{Community: b.Reader.Community, Roots: b.rows, Now: b.Reader.Now, Empty: len(b.ThreadsOf) > 0}
+	args := threadsArgs{Community: b.Reader.Community, Roots: b.roots, Now: b.Reader.Now, Empty: len(b.ThreadsOf) > 0}
 	sqlThreads(args).QueueEach(batch, func(row threadRow) error {
 		var participants [][]byte
 		for key := range slices.Chunk(row.Authors, len(nostr.PubKey{})) {

@@ -42,7 +42,7 @@ func (b *builder) readRoots(ctx context.Context) error {
 	err := b.snapshot.Send(ctx, func(batch *pgx.Batch) {
 		args := rootsArgs{Reader: b.Reader, Channel: b.Channel, Replies: b.ThreadsOf}
 		sqlRoots(args).QueueAll(batch, func(roots []nostr.ID) error {
-			b.rows = roots
+			b.roots = roots
 			return nil
 		})
 	})

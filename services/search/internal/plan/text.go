@@ -105,6 +105,7 @@ func patterns(phrases []fulltext.Phrase) string {
 //
 // A segment of a large community has millions of documents. For a common word, it is much cheaper to read
 // documents newest first and stop at the limit. The statement does that first if at least 1% of a sample matches.
+// It gives the sample up if its first fifth has no match, so a rare word reads little before it asks the index.
 //
 // Documents have no ID, so those with the same ord are read in commit order.
 //
@@ -120,7 +121,8 @@ alternatives AS MATERIALIZED (
 ), scanned AS MATERIALIZED (
     SELECT * FROM (SELECT * FROM newest LIMIT 50000) AS d
     WHERE {sample} AND {readable} AND {match}
-        AND EXISTS (SELECT FROM (SELECT * FROM newest LIMIT 1000) AS d WHERE {readable} AND {match} OFFSET 9)
+        AND CASE WHEN EXISTS (SELECT FROM (SELECT * FROM newest LIMIT 200) AS d WHERE {readable} AND {match})
+            THEN EXISTS (SELECT FROM (SELECT * FROM newest LIMIT 1000) AS d WHERE {readable} AND {match} OFFSET 9) END
 ), last_scanned AS MATERIALIZED (
     SELECT ord, seq FROM scanned ORDER BY ord, seq LIMIT 1
 ), segments AS MATERIALIZED (

@@ -27,6 +27,8 @@ type Rows struct {
 	Root []byte
 	// ChannelID is the channel's surrogate key.
 	ChannelID int64
+	// Reader is valid in the snapshot that returned the rows.
+	Reader access.Resolved
 }
 
 // Row is an event, or the placeholder of a thread's missing root.
@@ -35,31 +37,53 @@ type Row struct {
 	ArrivedAt int64
 	// Body is nil for a placeholder.
 	Body commitlog.JSON
+	// MayBeRoot is false if the event has no replies.
+	MayBeRoot bool
 }
 
 // maxSideBytes limits the JSON on each side of the anchor. The last event may cross it.
 const maxSideBytes = 1 << 20
 
-type anchorArgs struct {
+type channelArgs struct {
 	access.Reader
-	Channel    string
+	Channel string
+}
+
+type channelRow struct {
+	ChannelID                int64
+	Keys                     [][]byte
+	IsModerator, HasVanished bool
+}
+
+// selectChannel selects a channelRow and the further columns of joins. It returns no row if the channel is missing or
+// hidden.
+func selectChannel(columns, joins string) string {
+	return access.ReaderCTE + `
+SELECT ch.id AS channel_id, reader.keys, reader.is_moderator, reader.has_vanished` + columns + `
+FROM reader CROSS JOIN ingest.channels_by_h(@community, @channel) AS ch` + joins + `
+WHERE reader.admitted AND ` + access.ReadableChannel
+}
+
+// sqlChannel is sqlAnchor for the end of a channel, where most pages start. Its plan has half as many nodes.
+var sqlChannel = stmt.Query[channelArgs, channelRow](selectChannel(``, ``))
+
+type anchorArgs struct {
+	channelArgs
 	ID, Thread []byte
 }
 
 type anchorRow struct {
-	ChannelID      int64
+	channelRow
 	ArrivedAt, Seq *int64
 	Root           commitlog.JSON
 }
 
 // sqlAnchor returns the position of an event or a placeholder in a channel, and the root of @thread. Each is NULL
-// if it is missing or hidden. It returns no row if the channel is. On the top level, a reply has the position of its
-// thread, so that a client can find a thread that the reply's tags do not name.
-var sqlAnchor = stmt.Query[anchorArgs, anchorRow](access.ReaderCTE+`
-SELECT ch.id AS channel_id, anchor.arrived_at, anchor.seq, (
+// if it is missing or hidden. On the top level, a reply has the position of its thread, so that a client can find a
+// thread that the reply's tags do not name.
+var sqlAnchor = stmt.Query[anchorArgs, anchorRow](selectChannel(`, anchor.arrived_at, anchor.seq, (
     SELECT e.body FROM ingest.events_by_id(@community, nullif(@thread::bytea, '')) AS e
-    WHERE e.channel_id = ch.id AND `+access.VisibleInChannel+`) AS root
-FROM ingest.channels_by_h(@community, @channel) AS ch
+    WHERE e.channel_id = ch.id AND `+access.VisibleInChannel+`) AS root`, `
 LEFT JOIN LATERAL (
     SELECT coalesce(thread.arrived_at, `+arrival+`) AS arrived_at, coalesce(thread.seq, e.seq) AS seq
     FROM ingest.events_by_id(@community, nullif(@id::bytea, '')) AS e
@@ -73,8 +97,7 @@ LEFT JOIN LATERAL (
     SELECT place.arrived_at, place.seq FROM ingest.reply_counts_by_id(@community, nullif(@id, '')) AS place
     WHERE place.channel_id = ch.id AND `+isPlaceholder+`
     LIMIT 1
-) AS anchor ON true
-WHERE `+access.ReaderAdmitted+` AND `+access.ReadableChannel, stmt.Uses("replies_root"))
+) AS anchor ON true`), stmt.Uses("replies_root"))
 
 // side selects a statement that reads away from a position.
 type side struct {
@@ -83,7 +106,7 @@ type side struct {
 }
 
 type sideArgs struct {
-	access.Reader
+	access.Resolved
 	ChannelID       int64
 	Thread          []byte
 	ArrivedAt, Seq  int64
@@ -110,18 +133,25 @@ var sqlSides = map[side]func(sideArgs) *stmt.Rows[sideRow]{
 //
 // A row is omitted once @max_bytes precede it. So is everything after the first @budget entries, for example in
 // the channel of a bot that is being erased. Those entries pass unchecked, so that the scan ends.
+//
+// A thread's place has the position of its root, so the scan passes the two together, and the page need not look for
+// a thread under every message. Only an import can store a root after its replies, and so away from its place.
 func declareSide(scan string, indexes ...string) func(sideArgs) *stmt.Rows[sideRow] {
-	return stmt.Query[sideArgs, sideRow](access.ReaderCTE+`
-SELECT id, arrived_at, omitted, CASE WHEN NOT omitted THEN body END AS body FROM (
+	return stmt.Query[sideArgs, sideRow](access.ForResolved(`
+SELECT id, arrived_at, may_be_root, omitted, CASE WHEN NOT omitted THEN body END AS body FROM (
     SELECT e.id, e.arrived_at, e.body,
+        e.at_place IS TRUE OR e.imported IS NOT FALSE OR NOT @kinds::integer[] && `+messageKinds+` AS may_be_root,
         (e.n > @budget OR sum(e.size) OVER (ROWS UNBOUNDED PRECEDING) - e.size >= @max_bytes) IS TRUE AS omitted
-    FROM (SELECT *, row_number() OVER (ROWS UNBOUNDED PRECEDING) AS n FROM (`+scan+` OFFSET 0) AS entry) AS e
+    FROM (
+        SELECT *, row_number() OVER w AS n, id = lag(id) OVER w OR id = lead(id) OVER w AS at_place
+        FROM (`+scan+` OFFSET 0) AS entry WINDOW w AS (ROWS UNBOUNDED PRECEDING)
+    ) AS e
     CROSS JOIN LATERAL (SELECT e.id, e.channel_id) AS place
     WHERE CASE WHEN e.n > @budget THEN true
         WHEN e.kind IS NULL THEN `+isPlaceholder+`
         ELSE e.channel_id = @channel_id AND e.kind = ANY (@kinds::integer[]) AND `+access.VisibleInChannel+` END
     LIMIT @limit
-) AS page`, stmt.Uses(append(indexes, "replies_root")...))
+) AS page`), stmt.Uses(append(indexes, "replies_root")...))
 }
 
 var errNoMatchInBudget = fault.New(fault.Invalid, "incomplete result: too many events to examine, which are of "+
@@ -139,8 +169,9 @@ func Page(ctx context.Context, s store.Snapshot, r access.Reader, req api.Histor
 	}
 	page.Root = anchor.Root
 	page.ChannelID = anchor.ChannelID
+	page.Reader = anchor.resolve(r)
 	from := sideArgs{
-		Reader: r, ChannelID: anchor.ChannelID, Thread: api.IDBytes(req.Thread), ArrivedAt: *anchor.ArrivedAt,
+		Resolved: page.Reader, ChannelID: anchor.ChannelID, Thread: api.IDBytes(req.Thread), ArrivedAt: *anchor.ArrivedAt,
 		Seq: *anchor.Seq, MaxBytes: maxSideBytes, Budget: s.Budget(),
 	}
 	if len(req.Kinds) == 0 {
@@ -169,13 +200,29 @@ func Page(ctx context.Context, s store.Snapshot, r access.Reader, req api.Histor
 	return page, err
 }
 
+func (row channelRow) resolve(r access.Reader) access.Resolved {
+	r.Keys = make([]nostr.PubKey, len(row.Keys))
+	for i, key := range row.Keys {
+		r.Keys[i] = nostr.PubKey(key)
+	}
+	return access.Resolved{Reader: r, IsModerator: row.IsModerator, HasVanished: row.HasVanished}
+}
+
 // readAnchor returns the anchor's position, or the end of the timeline if there is no anchor.
 func readAnchor(
 	ctx context.Context, s store.Snapshot, r access.Reader, req api.HistoryRequest,
 ) (row anchorRow, err error) {
 	id := cmp.Or(req.Before, req.After, req.Around)
-	args := anchorArgs{Reader: r, Channel: req.Channel, ID: api.IDBytes(id), Thread: api.IDBytes(req.Thread)}
+	channel := channelArgs{Reader: r, Channel: req.Channel}
 	err = s.Send(ctx, func(b *pgx.Batch) {
+		if id.IsZero() && req.Thread.IsZero() {
+			sqlChannel(channel).QueueEach(b, func(found channelRow) error {
+				row.channelRow = found
+				return nil
+			})
+			return
+		}
+		args := anchorArgs{channelArgs: channel, ID: api.IDBytes(id), Thread: api.IDBytes(req.Thread)}
 		sqlAnchor(args).QueueEach(b, func(found anchorRow) error {
 			row = found
 			return nil

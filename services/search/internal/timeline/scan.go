@@ -54,9 +54,11 @@ func (d direction) from(query string) string {
 
 // A scan returns arrived_at, seq and these columns. For the place of a thread, all but the first two are NULL.
 const (
-	eventColumns = `e.id, e.channel_id, e.kind, e.pubkey, e.created_at, e.expires_at, e.audience, e.size, e.body`
+	eventColumns = `e.id, e.channel_id, e.kind, e.pubkey, e.created_at, e.expires_at, e.audience, e.imported, e.size,
+        e.body`
 	placeColumns = `id, channel_id, NULL::integer AS kind, NULL::bytea AS pubkey, NULL::bigint AS created_at,
-        NULL::bigint AS expires_at, NULL::bytea[] AS audience, NULL::integer AS size, NULL::bytea AS body`
+        NULL::bigint AS expires_at, NULL::bytea[] AS audience, NULL::boolean AS imported, NULL::integer AS size,
+        NULL::bytea AS body`
 )
 
 // scanChannel merges a channel's messages, its notices and the places of its threads. It skips an index that has
