@@ -1,6 +1,7 @@
 package nostr
 
 import (
+	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -73,7 +74,14 @@ const redacted = "redacted"
 // Sign sets e's PubKey, ID and Sig. Signatures are deterministic because the BIP-340 auxiliary data
 // is zero. Each is verified before it is returned, so that a hardware fault cannot leak the key.
 // Sign returns ErrBadSecret for a nil or zero key. After any error, e must not be used.
-func (e *Event) Sign(secret *SecretKey) error {
+func (e *Event) Sign(secret *SecretKey) error { return e.signWith(secret, sign) }
+
+// SignRandomized is like Sign with random auxiliary data, and takes a quarter of the time, because it does not verify
+// the signature. The fault that leaks a key gives two signatures the same nonce, which random data prevents. A fault
+// can still yield an invalid signature, so use it only for events that are not stored.
+func (e *Event) SignRandomized(secret *SecretKey) error { return e.signWith(secret, signRandomized) }
+
+func (e *Event) signWith(secret *SecretKey, sign func(*SecretKey, *[32]byte) (Sig, error)) error {
 	if secret == nil || secret.key == nil {
 		return ErrBadSecret
 	}
@@ -98,6 +106,16 @@ func (k *SecretKey) SignDigest(digest *[32]byte) (Sig, error) {
 		return Sig{}, fmt.Errorf("sign digest: %w", err)
 	}
 	return sig, nil
+}
+
+func signRandomized(secret *SecretKey, msg *[32]byte) (Sig, error) {
+	var aux [32]byte
+	_, _ = rand.Read(aux[:]) // never fails
+	s, err := schnorr.Sign(secret.key, msg[:], schnorr.CustomNonce(aux), schnorr.FastSign())
+	if err != nil {
+		return Sig{}, err
+	}
+	return Sig(s.Serialize()), nil
 }
 
 // sign returns the BIP-340 signature of msg with all-zero auxiliary data.

@@ -36,6 +36,19 @@ func TestVerify_RejectsWrongAuthor(t *testing.T) {
 	require.ErrorIs(t, e.Verify(), nostr.ErrBadSignature, "public key not on the curve")
 }
 
+func TestSignRandomized_NeverRepeatsANonce(t *testing.T) {
+	t.Parallel()
+	key, err := nostr.GenerateSecretKey()
+	require.NoError(t, err)
+	var first, second nostr.Event
+	for _, e := range []*nostr.Event{&first, &second} {
+		require.NoError(t, e.SignRandomized(key))
+		require.NoError(t, e.Verify())
+	}
+	require.Equal(t, first.ID, second.ID)
+	require.NotEqual(t, first.Sig[:32], second.Sig[:32])
+}
+
 func TestSign_RejectsMissingKey(t *testing.T) {
 	t.Parallel()
 	var e nostr.Event

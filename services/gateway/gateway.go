@@ -210,7 +210,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Log: log, Metrics: m, Authz: authorizer, Revocations: s.revocations, Queries: queries, Publisher: publisher,
 		Cursors: &cursor.Issuer{Ingest: ingestv1.NewOverlayServiceClient(deps.Ingest)},
 		Live:    s.live, Roster: s.roster, Ingest: deps.Ingest, AccessLog: s.accessLog,
-		LoginQueue: s.logins, Overload: s.overload,
+		LoginQueue: s.logins, Overload: s.overload, Reads: ingestv1.NewReadServiceClient(deps.Ingest),
 		Tracer:     deps.Tracer,
 		Revalidate: func(socket *protocol.Socket) { s.revalidator.Schedule(socket) },
 	})

@@ -102,10 +102,17 @@ var eventRows = []row{
 
 // markUnread reports whether the holder can mark the scene's reply unread.
 func (h *holder) markUnread() bool {
-	reply := h.reply.ID.String()
-	_, accepted := h.call(http.MethodPost, "/api/read", `{"marks":[{"channel":"`+sceneChannel+`","thread":"`+
-		h.message.ID.String()+`","message":"`+reply+`","unread":true}]}`)
-	return accepted && h.sees(reply, http.MethodGet, "/api/unread?channel="+sceneChannel, "")
+	_, accepted := h.call(http.MethodPost, "/api/read", h.unreadMark())
+	return accepted && h.hasUnreadReply()
+}
+
+func (h *holder) unreadMark() string {
+	return `{"marks":[{"channel":"` + sceneChannel + `","thread":"` + h.message.ID.String() + `","message":"` +
+		h.reply.ID.String() + `","unread":true}]}`
+}
+
+func (h *holder) hasUnreadReply() bool {
+	return h.sees(h.reply.ID.String(), http.MethodGet, "/api/unread?channel="+sceneChannel, "")
 }
 
 // downloadRow requests the scene's attachment at prefix, its hash and suffix.

@@ -171,6 +171,14 @@ var socketReadRows = []row{
 			return mentions(frames, s.message.ID.String())
 		}),
 	},
+	{
+		name: "mark unread on the socket", covers: []string{"READ"}, needs: readData,
+		prepare: onSocket(func(s *socket) bool {
+			frames := s.ask(wire.AppendClientRead(nil, "mark", []byte(s.unreadMark())), wire.LabelRead)
+			return slices.ContainsFunc(frames, func(f wire.RelayFrame) bool { return f.Label == wire.LabelRead }) &&
+				s.hasUnreadReply()
+		}),
+	},
 	liveRow("live messages", nostr.KindChat),
 	liveRow("live typing indicators", nostr.KindTyping),
 }

@@ -30,6 +30,7 @@ var readCases = []testCase{
 	{"threads are followed and unfollowed", testFollow},
 	{"a read mark is undone exactly", testUndoRead},
 	{"read positions sync privately", testReadSync},
+	{"a socket moves read positions", testReadOnSocket},
 	{"read positions end with their subject", testReadLifetime},
 	{"history pages in arrival order", testArrivalHistory},
 	{"every client reads one order", testOneHistoryOrder},

@@ -9,8 +9,8 @@ import (
 )
 
 // Decode decodes a client frame (NIP-01, NIP-42, NIP-45). For an event, it only checks the JSON
-// syntax and extracts the ID; use DecodeEvent to decode the rest. Frame.RawEvent aliases b, and all
-// other fields are copies. Errors are of type *DecodeError.
+// syntax and extracts the ID; use DecodeEvent to decode the rest. Frame.RawEvent and RawUpdate alias
+// b, and all other fields are copies. Errors are of type *DecodeError.
 func Decode(b []byte, l Limits) (Frame, error) {
 	d := frameDecoder{scanner: scanner{b: b, max: l.depth()}, limits: l}
 	if !d.decode() {
@@ -55,6 +55,8 @@ func (d *frameDecoder) decode() bool {
 		return (d.f.Label == LabelClose || d.filters()) && d.close()
 	case LabelNegOpen, LabelNegMsg, LabelNegClose:
 		return d.next() && d.subID() && (!tooLarge || d.tooLarge()) && d.negArguments() && d.close()
+	case LabelRead:
+		return d.next() && d.subID() && (!tooLarge || d.tooLarge()) && d.next() && d.readUpdate() && d.close()
 	default:
 		if tooLarge {
 			return d.tooLarge()

@@ -5,8 +5,8 @@ import "github.com/apiary-relay/apiary/pkg/nostr"
 // Label is the first element of a frame.
 type Label uint8
 
-// Labels defined by NIP-01, NIP-42, NIP-45, NIP-77 and [ResumeExtension]. LabelUnknown stands for a
-// missing or unrecognized label.
+// Labels defined by NIP-01, NIP-42, NIP-45, NIP-77, [ResumeExtension] and [ReadExtension].
+// LabelUnknown stands for a missing or unrecognized label.
 const (
 	LabelUnknown Label = iota
 	LabelEvent
@@ -16,6 +16,7 @@ const (
 	LabelNegOpen
 	LabelNegMsg
 	LabelNegClose
+	LabelRead
 	LabelAuth
 	LabelOK
 	LabelEOSE
@@ -37,6 +38,7 @@ var labels = [...]string{
 	LabelClosed:  "CLOSED",
 	LabelNotice:  "NOTICE",
 	LabelCursor:  "CURSOR",
+	LabelRead:    "READ",
 
 	LabelNegOpen:  "NEG-OPEN",
 	LabelNegMsg:   "NEG-MSG",
@@ -64,7 +66,7 @@ func labelOf(s []byte) Label {
 
 // Frame is a client's frame. Which fields are set depends on the label.
 type Frame struct {
-	// Label is EVENT, REQ, COUNT, CLOSE, AUTH, NEG-OPEN, NEG-MSG or NEG-CLOSE.
+	// Label is EVENT, REQ, COUNT, CLOSE, AUTH, READ, NEG-OPEN, NEG-MSG or NEG-CLOSE.
 	Label Label
 	// SubID is the non-empty subscription or query ID in any frame except EVENT and AUTH.
 	SubID string
@@ -81,6 +83,8 @@ type Frame struct {
 	Cursor *string
 	// Negentropy is the decoded message in a NEG-OPEN or NEG-MSG.
 	Negentropy []byte
+	// RawUpdate is the object in a READ. It aliases the input, and is valid JSON.
+	RawUpdate []byte
 }
 
 // Limits holds the maximum sizes that a decoder accepts. Zero disables any limit except Depth.
@@ -135,7 +139,7 @@ func (l Limits) depth() int {
 func exceeds(n, limit int) bool { return limit > 0 && n > limit }
 
 // DecodeError describes a rejected frame. The relay responds with OK if HaveID is set, with CLOSED
-// if SubID is set for a REQ or COUNT, and with NOTICE otherwise.
+// if SubID is set for a REQ, COUNT or READ, and with NOTICE otherwise.
 type DecodeError struct {
 	// Label is the frame's label if it could be read.
 	Label Label

@@ -20,6 +20,7 @@ func FuzzDecode(f *testing.F) {
 	for _, s := range []string{
 		`["EVENT",` + eventJSON(nil) + `]`, `["AUTH",{"id":"` + hexID + `","":[{}]}]`, `["CLOSE","\ud83d\ude00"]`,
 		`["REQ","s",{"kinds":[1],"#e":["x"],"limit":-0},{"ids":[]}]`, `["COUNT","s",{"bogus":1e9}]`,
+		`["READ","s",{"marks":[{"channel":"a"}]}]`,
 		`["REQ","s",{"cursor":"c"}]`,
 	} {
 		f.Add([]byte(s))
@@ -47,6 +48,11 @@ func FuzzDecode(f *testing.F) {
 			again = wire.AppendCountReq(nil, got.SubID, got.Filters...)
 		case wire.LabelClose:
 			again = wire.AppendClose(nil, got.SubID)
+		case wire.LabelRead:
+			again = wire.AppendClientRead(nil, got.SubID, got.RawUpdate)
+			require.Len(t, elements, 3)
+			requireRaw(t, b, elements[2], got.RawUpdate)
+			elements = elements[:2]
 		default:
 			t.Fatalf("a client cannot send %s", got.Label)
 		}
@@ -110,7 +116,7 @@ func FuzzDecodeRelay(f *testing.F) {
 		`["EOSE","s",["x",{},"more"]]`,
 		`["CLOSED","s","error: \u00e9"]`, `["CLOSED","s","","banned"]`,
 		`["NOTICE","x"]`, `["AUTH","challenge"]`, `["COUNT","s",{"approximate":true,"count":3,"hll":"00"}]`,
-		`["COUNT","s",{"count":1,"count":2}]`, `["CURSOR","s","c"]`,
+		`["COUNT","s",{"count":1,"count":2}]`, `["CURSOR","s","c"]`, `["READ","s"]`,
 	} {
 		f.Add([]byte(s))
 	}
@@ -139,6 +145,8 @@ func FuzzDecodeRelay(f *testing.F) {
 			again = wire.WithCode(wire.AppendClosed(nil, got.SubID, got.Message), got.Code)
 		case wire.LabelCursor:
 			again = wire.AppendCursor(nil, got.SubID, got.Cursor)
+		case wire.LabelRead:
+			again = wire.AppendRead(nil, got.SubID)
 		case wire.LabelNotice:
 			again = wire.AppendNotice(nil, got.Message)
 		case wire.LabelAuth:

@@ -9,7 +9,7 @@ import (
 
 // RelayFrame is a frame sent by a relay. Label determines which fields are set.
 type RelayFrame struct {
-	// Label is EVENT, OK, EOSE, CLOSED, NOTICE, AUTH, COUNT, CURSOR, NEG-MSG or NEG-ERR.
+	// Label is EVENT, OK, EOSE, CLOSED, NOTICE, AUTH, COUNT, CURSOR, READ, NEG-MSG or NEG-ERR.
 	Label Label
 	// SubID is the subscription or query ID of any frame except OK, NOTICE and AUTH.
 	SubID string
@@ -84,6 +84,8 @@ func (d *relayDecoder) decode() bool {
 		ok = d.next() && d.subID() && d.next() && d.negPayload(&d.r.Negentropy)
 	case LabelNegErr: // may end with the relay's maximum number of events
 		ok = d.next() && d.subID() && d.next() && d.message() && (d.peek() != ',' || d.next() && d.skip())
+	case LabelRead:
+		ok = d.next() && d.subID()
 	case LabelCursor:
 		ok = d.next() && d.subID() && d.next() && d.cursor(&d.r.Cursor)
 	default:

@@ -38,6 +38,18 @@ func decodeInput(route *api.Route, r *http.Request, body []byte, in any) error {
 			return err
 		}
 	}
+	return validate(in)
+}
+
+// DecodeBody fills and validates in, a pointer to an operation's input, from JSON that did not arrive over HTTP.
+func DecodeBody(body []byte, in any) error {
+	if err := decodeJSON(body, in); err != nil {
+		return err
+	}
+	return validate(in)
+}
+
+func validate(in any) error {
 	if v, ok := in.(interface{ Validate() error }); ok {
 		if err := v.Validate(); err != nil {
 			return fault.Wrap(fault.Invalid, err.Error(), err)

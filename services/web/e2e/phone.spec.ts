@@ -125,7 +125,12 @@ test("recent history and names need no request, until access ends", async ({ own
   const e = await owner.publish(Kind.Chat, general, "draft");
   await owner.publish(Kind.Chat, secret, "the plan");
   const page = await newPage();
-  const read = page.waitForResponse("**/api/read");
+  const read = new Promise<void>((resolve) => {
+    page.on("response", (response) => response.url().endsWith("/api/read") && resolve());
+    page.on("websocket", (socket) =>
+      socket.on("framereceived", ({ payload }) => String(payload).startsWith('["READ"') && resolve()),
+    );
+  });
   await openAs(page, sam);
   await read;
   const texts = page.locator("article .markdown");

@@ -21,7 +21,7 @@ function canonical(value: unknown): string {
 /** Describes a WebSocket frame, or the method, URL and body of an HTTP request. */
 function describe([label, first, ...rest]: unknown[]): string {
   if (label === "CLOSE") return label;
-  if (label === "REQ") return `REQ ${canonical(rest)}`;
+  if (label === "REQ" || label === "READ") return `${label} ${canonical(rest)}`;
   if (label === "EVENT") return `EVENT ${(first as { kind: number }).kind}`;
   const { pathname, searchParams } = new URL(String(first));
   searchParams.sort();
@@ -124,6 +124,6 @@ test("the simulated app sends the requests of the real one", async ({ owner, new
       }
       release();
     },
-    "POST /api/read",
+    "READ",
   );
 });

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -67,6 +68,8 @@ type Socket struct {
 	lazy   *lazyConn // nil unless the user is lazy
 	done   chan struct{}
 	frames atomic.Int64
+	// marking is held during a READ, because the relay accepts one at a time.
+	marking sync.Mutex
 
 	mu       sync.Mutex
 	err      error // why the connection ended
@@ -144,7 +147,7 @@ func (s *Socket) dispatch(frame wire.RelayFrame) {
 	s.mu.Lock()
 	req := s.requests[frame.SubID]
 	ack := s.acks[frame.EventID]
-	if frame.Label == wire.LabelClosed {
+	if frame.Label == wire.LabelClosed || frame.Label == wire.LabelRead {
 		delete(s.requests, frame.SubID)
 	}
 	if s.wakeup != nil {
@@ -166,7 +169,7 @@ func (r *request) receive(frame wire.RelayFrame) {
 	switch {
 	case frame.Label == wire.LabelEvent && r.OnEvent != nil:
 		r.OnEvent(frame, r.live)
-	case frame.Label == wire.LabelEOSE && !r.Resumable:
+	case frame.Label == wire.LabelEOSE && !r.Resumable, frame.Label == wire.LabelRead:
 		r.goLive()
 	case frame.Label == wire.LabelCursor:
 		r.cursor.Store(frame.Cursor)
@@ -239,6 +242,22 @@ func (s *Socket) Publish(ctx context.Context, event *nostr.Event) error {
 		delete(s.acks, event.ID)
 	}()
 	return s.exchange(ctx, wire.AppendClientEvent(nil, event.AppendJSON(nil)), ack)
+}
+
+// MarkRead moves read positions and waits for the response.
+func (s *Socket) MarkRead(ctx context.Context, update api.ReadUpdate) error {
+	body, err := json.Marshal(update)
+	if err != nil {
+		return err
+	}
+	s.marking.Lock()
+	defer s.marking.Unlock()
+	id := strconv.FormatInt(s.user.lastRequest.Add(1), 10)
+	req := &request{Subscription: &Subscription{}, result: make(chan error, 1)}
+	s.mu.Lock()
+	s.requests[id] = req
+	s.mu.Unlock()
+	return s.exchange(ctx, wire.AppendClientRead(nil, id, body), req.result)
 }
 
 // Subscribe waits until sub is live. Unless sub is one-shot, it stays open if ctx ends first.

@@ -304,7 +304,11 @@ func (w *Web) loadMessages(ctx context.Context, channel, thread, before string) 
 // MarkRead records that the user has read a channel up to a message, or else all of it.
 func (w *Web) MarkRead(ctx context.Context, channel string, message nostr.ID) error {
 	mark := api.Mark{Timeline: api.Timeline{Channel: channel}, Message: message}
-	_, err := api.MarkRead.Call(ctx, w, api.ReadUpdate{Marks: []api.Mark{mark}, Client: "tab"})
+	update := api.ReadUpdate{Marks: []api.Mark{mark}, Client: "tab"}
+	if s := w.Socket(); s != nil && s.Err() == nil {
+		return w.onSocket(ctx, "web_read", func(ctx context.Context, s *Socket) error { return s.MarkRead(ctx, update) })
+	}
+	_, err := api.MarkRead.Call(ctx, w, update)
 	return err
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
+	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
 func (a *API) history(
@@ -68,19 +68,14 @@ func (a *API) markRead(
 	if !req.Grant.HasScope(api.ScopeMessagesRead) {
 		return out, lacksScope(api.ScopeMessagesRead)
 	}
-	in := &ingestv1.MarkReadRequest{Community: int64(req.community.ID), Reader: req.PubKey[:], Client: update.Client}
 	var channels []string
 	for _, m := range update.Marks {
 		channels = append(channels, m.Channel)
-		in.Marks = append(in.Marks, &ingestv1.ReadMark{
-			Channel: m.Channel, Thread: api.IDBytes(m.Thread), Message: api.IDBytes(m.Message), Unread: m.Unread,
-			Follow: m.Follow, Position: m.Position,
-		})
 	}
 	if err := req.checkTokenChannels(channels...); err != nil {
 		return out, err
 	}
-	resp, err := a.Reads.MarkRead(ctx, in)
+	resp, err := a.Reads.MarkRead(ctx, submit.MarksRequest(req.community.ID, req.PubKey, update))
 	out.Previous = []api.Mark{}
 	for _, m := range resp.GetPrevious() {
 		timeline := api.Timeline{Channel: m.GetChannel(), Thread: api.IDOf(m.GetThread())}

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// enqueue runs a REQ or COUNT job in the socket's worker pool.
+// enqueue runs a REQ, COUNT or READ job in the socket's worker pool.
 func (s *Socket) enqueue(job func()) {
 	s.inFlight.add()
 	if !s.workers.add(s.ctx, func() {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
@@ -76,6 +77,7 @@ type Deps struct {
 	Live        *live.Live
 	Cursors     *cursor.Issuer
 	Roster      *presence.Roster
+	Reads       ingestv1.ReadServiceClient
 	// Ingest creates invites for NIP-43 requests.
 	Ingest http.RoundTripper
 	// Revalidate schedules a new access check for a socket. It must not block.

@@ -44,6 +44,7 @@ type Socket struct {
 	eventSlots     chan struct{} // semaphore for in-flight EVENTs; allocated on first use
 	probationSlots chan struct{} // additional, smaller semaphore used while trusted is false
 	trusted        atomic.Bool   // set by an accepted event, cleared by an invalid one
+	marking        atomic.Bool   // a READ awaits its response
 	inFlight       requestTracker
 	workers        workerPool
 	subsCost       atomic.Int64        // total cost of open subscriptions
@@ -199,6 +200,8 @@ func (s *Socket) OnMessage(text bool, msg []byte) {
 		s.handleReq(&f, start)
 	case wire.LabelCount:
 		s.handleCount(&f, start)
+	case wire.LabelRead:
+		s.handleRead(&f, start)
 	case wire.LabelClose:
 		s.unsubscribe(f.SubID)
 	case wire.LabelNegOpen, wire.LabelNegMsg:
@@ -229,7 +232,7 @@ func (s *Socket) rejectIfRateLimited(f *wire.Frame, now time.Time) bool {
 			s.rejectReq(f.SubID, err)
 		}
 		return err != nil
-	case wire.LabelCount:
+	case wire.LabelCount, wire.LabelRead:
 		err := s.checkRequestRate(now)
 		if err != nil {
 			s.recordRateLimit(err)
@@ -342,7 +345,7 @@ func (s *Socket) rejectMalformed(err error, start time.Time) {
 		s.rejectReq(de.SubID, fault.New(reason, de.Msg))
 	case de.SubID != "" && (de.Label == wire.LabelNegOpen || de.Label == wire.LabelNegMsg):
 		s.rejectNegentropy(de.SubID, fault.FrameText(reason, de.Msg))
-	case de.SubID != "" && de.Label == wire.LabelCount:
+	case de.SubID != "" && (de.Label == wire.LabelCount || de.Label == wire.LabelRead):
 		s.sendClosed(de.SubID, fault.New(reason, de.Msg))
 	default:
 		s.sendNotice(fault.FrameText(reason, de.Msg))

@@ -37,6 +37,28 @@ test("a reconnect resumes from the cursor, before other work", async () => {
   assert.deepEqual(seen, ["start", "missed", "online"]);
 });
 
+test("a read mark ends with its answer, its refusal or its connection", async () => {
+  const { clock, relay, connection } = await setUp();
+  const outcome = (end: (id: unknown) => void) => {
+    const result = connection.markRead({ marks: [] }).then(
+      () => "saved",
+      (error: Error) => error.constructor.name,
+    );
+    return clock.advance(50).then(() => {
+      end(relay.frames.findLast(([label]) => label === "READ")?.[1]);
+      return result;
+    });
+  };
+  const answer = (...frame: unknown[]) =>
+    relay.socket.onmessage?.call(
+      {} as WebSocket,
+      new MessageEvent("message", { data: JSON.stringify(frame) }),
+    );
+  assert.equal(await outcome((id) => answer("READ", id)), "saved");
+  assert.equal(await outcome((id) => answer("CLOSED", id, "invalid: no")), "Rejection");
+  assert.equal(await outcome(() => relay.socket.cut()), "RelayError");
+});
+
 test("a new session gets a new socket at once, and its subscriptions resume", async () => {
   const { clock, relay, connection, seen } = await setUp();
   const first = relay.socket;

@@ -98,6 +98,7 @@ type Frame =
   | ["AUTH", challenge: string]
   | ["OK", eventId: string, accepted: boolean, message: string, code?: Code]
   | ["EVENT", subscription: string, event: Event]
+  | ["READ", id: string]
   | ["CURSOR", subscription: string, cursor: string]
   | ["CLOSED", subscription: string, message: string, code?: Code];
 
@@ -201,7 +202,13 @@ export class Connection {
   /** Sends a signed event. After any error except a Rejection, the relay may still have stored it. */
   submit = async (event: Event): Promise<string> => {
     if (!this.isOnline()) throw new Error(t("You are offline. Try again when the connection is back."));
-    return this.#exchange("EVENT", event);
+    return this.#exchange(event.id, "EVENT", event);
+  };
+
+  /** Moves read positions. The app must be online, and must wait for the result before the next call. */
+  markRead = async (update: object) => {
+    const id = String(++this.#lastId);
+    await this.#exchange(id, "READ", id, update);
   };
 
   /** Applies the waiting frames in order. React renders once for all changes in one task. */
@@ -287,7 +294,7 @@ export class Connection {
     try {
       const event = await this.environment.signChallenge(challenge);
       if (this.#socket !== challenged) return;
-      await this.#exchange("AUTH", event);
+      await this.#exchange(event.id, "AUTH", event);
       if (this.#socket !== challenged) return;
       this.catchingUp.setState(this.#interrupted().length > 0, true);
       const waiting = [...this.#subscriptions.keys()]; // a listener's new subscription sends its own request
@@ -300,17 +307,18 @@ export class Connection {
     }
   }
 
-  async #exchange(label: "AUTH" | "EVENT", event: Event): Promise<string> {
+  /** Sends a frame, and waits for the response that has the ID. */
+  async #exchange(id: string, ...frame: unknown[]): Promise<string> {
     const [accepted, message, code] = await new Promise<[boolean, string, Code?]>((resolve) => {
       const cancel = this.environment.clock.after(acknowledgeTimeoutMs, () => this.#reconnect());
-      const earlier = this.#awaitingOk.get(event.id);
-      this.#awaitingOk.set(event.id, (...response) => {
+      const earlier = this.#awaitingOk.get(id);
+      this.#awaitingOk.set(id, (...response) => {
         cancel();
-        this.#awaitingOk.delete(event.id);
+        this.#awaitingOk.delete(id);
         earlier?.(...response);
         resolve(response);
       });
-      this.#send(label, event);
+      this.#send(...frame);
     });
     if (accepted) return message;
     const error = isRetryable(message) ? new RelayError(message, code) : new Rejection(message, code);
@@ -340,6 +348,9 @@ export class Connection {
       case "OK":
         this.#awaitingOk.get(frame[1])?.(frame[2], frame[3], frame[4]);
         break;
+      case "READ":
+        this.#awaitingOk.get(frame[1])?.(true, "");
+        break;
       case "EVENT":
         this.#subscriptions.get(frame[1])?.onEvent(frame[2]);
         break;
@@ -347,6 +358,7 @@ export class Connection {
         this.#handleCursor(frame[1], frame[2]);
         break;
       case "CLOSED":
+        this.#awaitingOk.get(frame[1])?.(false, frame[2], frame[3]);
         this.#handleClosed(frame[1], frame[2], frame[3]);
     }
   }

@@ -4,10 +4,11 @@ import { type Filter, matchFilters } from "nostr-tools/filter";
 import { batch } from "./batch";
 import { clockOffsetMs } from "./clock";
 import { Connection, type Subscription } from "./connection";
-import { codesProtocol } from "./errors";
+import { codesProtocol, Rejection } from "./errors";
 import { type Event, Kind, parseObject } from "./events";
-import { nonceTag, query, relayUrl, syncClock } from "./http";
+import { api, nonceTag, query, relayUrl, syncClock } from "./http";
 import { noteLiveEvent } from "./pace";
+import type { ReadUpdate } from "./schema";
 import {
   answerChallenge,
   me,
@@ -145,6 +146,16 @@ function readStored(filters: Filter[]): Promise<Event[] | undefined> {
 export async function queryStored(...filters: Filter[]): Promise<Event[]> {
   const events = isOnline() ? await readStored(filters) : undefined;
   return events ?? query(...filters);
+}
+
+/** Moves read positions. Like queryStored, it prefers the socket, and leaves it to HTTP to explain a refusal. */
+export async function markRead(update: ReadUpdate) {
+  try {
+    if (isOnline()) return await connection.markRead(update);
+  } catch (error) {
+    if (!(error instanceof Rejection)) throw error;
+  }
+  await api("POST /api/read", { body: update });
 }
 
 /** Signs and sends an event. It returns the JSON response if the event is a command that has one. */

@@ -44,8 +44,8 @@ export interface Environment {
   hasJoined(channel: string): boolean;
   /** Returns the counts of the channels, or of all channels. */
   fetch(channels?: string[]): Promise<Answer>;
-  /** Returns the marks that undo those that moved a position. */
-  save(marks: Mark[]): Promise<Mark[]>;
+  /** Returns the marks that undo those that moved a position. It may return none unless needsUndo is set. */
+  save(marks: Mark[], needsUndo: boolean): Promise<Mark[]>;
   /** Waits between requests, given the number of consecutive failures and the last error. */
   pause(failures: number, error: unknown): Promise<void>;
   /** Waits before a request that all members of a channel send. "" is any channel. See spreadMs. */
@@ -268,7 +268,9 @@ export class ReadState {
     const marks = this.#marks.slice(0, repeated < 0 ? maxBatch : repeated);
     this.#sending = marks.length;
     try {
-      const previous = new Map((await this.environment.save(marks)).map((undo) => [scopeKey(undo), undo]));
+      const needsUndo = marks.some((mark) => this.#awaited.has(mark));
+      const undos = await this.environment.save(marks, needsUndo);
+      const previous = new Map(undos.map((undo) => [scopeKey(undo), undo]));
       this.#marks.splice(0, marks.length);
       this.#settle(marks);
       for (const mark of marks) this.#awaited.get(mark)?.resolve(previous.get(scopeKey(mark)));

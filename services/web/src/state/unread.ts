@@ -8,7 +8,7 @@ import { api, isTransient, nonceTag } from "../relay/http";
 import { spreadMs } from "../relay/pace";
 import { backoffMs, sleep } from "../relay/retry";
 import { me } from "../relay/session";
-import { isOnline, queryStored, subscribeForever } from "../relay/socket";
+import { isOnline, markRead, queryStored, subscribeForever } from "../relay/socket";
 import { type Channel, membershipIn, noteMessage } from "./channels";
 import { onCaughtUp, onChannelEvent, watch, watchFromLatest } from "./messages";
 import { type Arrival, type Mark, maxUnread, ReadState, type Unread } from "./readState";
@@ -27,7 +27,11 @@ const readState = new ReadState({
   me,
   hasJoined: (channel) => joined.has(channel),
   fetch: (channel) => api("GET /api/unread", { query: { channel } }),
-  save: async (marks) => (await api("POST /api/read", { body: { marks, client } })).previous ?? [],
+  save: async (marks, needsUndo) => {
+    if (needsUndo) return (await api("POST /api/read", { body: { marks, client } })).previous ?? [];
+    await markRead({ marks, client });
+    return [];
+  },
   pause: (failures, error) => sleep(requestIntervalMs + (failures > 0 ? backoffMs(failures, error) : 0)),
   spread: (channel, isCertain) => {
     const sizes = (channel ? [channel] : [...joined]).map((id) => membershipIn(id)?.memberCount ?? 0);

@@ -224,16 +224,14 @@ func (s *Server) notify(ctx context.Context, community tenant.ID, reader nostr.P
 		// Clients would drop a second update with the same ID.
 		Tags: nostr.Tags{{"p", reader.String()}, {"nonce", rand.Text()}},
 	}
-	if err := ev.Sign(s.Key); err != nil {
+	if err := ev.SignRandomized(s.Key); err != nil {
 		return err
 	}
 	ve := &policy.ValidatedEvent{Event: ev}
 	ve.Community = community
-	state, err := s.DB.ReadState(ctx, []*policy.ValidatedEvent{ve})
-	if err != nil {
-		return err
-	}
-	envelope := &commonv1.Envelope{Header: events.NewHeader(ve, state, policy.Channel{}), Raw: ev.AppendJSON(nil)}
+	// The header needs no access versions, because sqlMark has just checked the access of the only recipient.
+	header := events.NewHeader(ve, &policy.State{}, policy.Channel{})
+	envelope := &commonv1.Envelope{Header: header, Raw: ev.AppendJSON(nil)}
 	payload, err := proto.Marshal(&busv1.EnvelopeBatch{Envelopes: []*commonv1.Envelope{envelope}})
 	if err != nil {
 		return err
