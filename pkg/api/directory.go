@@ -25,7 +25,7 @@ var (
 )
 
 func directoryRoute(pattern string) Route {
-	return Route{Pattern: pattern, Service: Search, Caller: Member, Scopes: []string{ScopeMessagesRead}}
+	return Route{Pattern: pattern, Service: Search, Caller: Member, Scopes: []string{ScopeMessagesRead}, Compress: true}
 }
 
 // Limits of the directory.

@@ -16,7 +16,7 @@ var (
 	// filter with extensions follow, in order.
 	QueryEvents = define[Verbatim[[]Filter], Verbatim[[]Event]](Route{
 		Pattern: "POST /query", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesRead},
-		MaxBody: FrameLimit, ReadOnly: true,
+		MaxBody: FrameLimit, ReadOnly: true, Compress: true,
 	})
 	// CountEvents counts stored events (NIP-45).
 	CountEvents = define[Verbatim[[]Filter], Count](Route{
@@ -26,7 +26,7 @@ var (
 	// SearchText returns a page of full-text matches with highlighted snippets.
 	SearchText = define[SearchRequest, SearchPage](Route{
 		Pattern: "POST /search", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesRead},
-		MaxBody: 16 << 10, ReadOnly: true,
+		MaxBody: 16 << 10, ReadOnly: true, Compress: true,
 	})
 	// CompleteID returns the readable events whose IDs have a prefix.
 	CompleteID = define[IDPrefix, IDList](Route{

@@ -15,7 +15,9 @@ import (
 // Operations on groups of users. These are unrelated to NIP-29 groups, which Apiary calls channels.
 var (
 	// ListGroups lists the community's groups, or a guest's own.
-	ListGroups = define[GroupQuery, GroupList](Route{Pattern: "GET /api/groups", Service: Ingest, Caller: Member})
+	ListGroups = define[GroupQuery, GroupList](Route{
+		Pattern: "GET /api/groups", Service: Ingest, Caller: Member, Compress: true,
+	})
 	// GetGroup returns a group with its members and channels. Guests cannot call it.
 	GetGroup = define[GroupRef, GroupDetails](Route{Pattern: "GET /api/groups/{handle}", Service: Ingest, Caller: Member})
 	// CreateGroup creates a group. Only an owner can create one that has a claim.

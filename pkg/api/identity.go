@@ -33,7 +33,7 @@ var (
 	// that share a channel with it, and a token that is limited to channels only those in its channels.
 	LookUpNames = define[NameLookup, NameList](Route{
 		Pattern: "POST /api/names", Service: Ingest, Caller: Member, Scopes: []string{ScopeMessagesRead},
-		MaxBody: 64 << 10, ReadOnly: true,
+		MaxBody: 64 << 10, ReadOnly: true, Compress: true,
 	})
 
 	// ExportHold returns a page of a community's events in commit order, including private events and

@@ -21,17 +21,17 @@ var (
 	// GetRepositoryContents returns a directory or a file. It follows symbolic links only to a README.
 	GetRepositoryContents = define[ContentsQuery, Contents](Route{
 		Pattern: "GET /api/repositories/{owner}/{repo}/contents", Service: Media, Caller: Member,
-		Scopes: []string{ScopeReposRead},
+		Scopes: []string{ScopeReposRead}, Compress: true,
 	})
 	// ListCommits returns up to 50 commits, newest first.
 	ListCommits = define[CommitQuery, CommitPage](Route{
 		Pattern: "GET /api/repositories/{owner}/{repo}/commits", Service: Media, Caller: Member,
-		Scopes: []string{ScopeReposRead},
+		Scopes: []string{ScopeReposRead}, Compress: true,
 	})
 	// GetDiff returns the changes of one commit, or what merging a branch would change in a base.
 	GetDiff = define[DiffQuery, Diff](Route{
 		Pattern: "GET /api/repositories/{owner}/{repo}/diff", Service: Media, Caller: Member,
-		Scopes: []string{ScopeReposRead},
+		Scopes: []string{ScopeReposRead}, Compress: true,
 	})
 )
 

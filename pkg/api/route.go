@@ -95,6 +95,9 @@ type Route struct {
 	RateLimit RateLimit
 	// ReadOnly marks a POST that changes nothing, so that clients may repeat it.
 	ReadOnly bool
+	// Compress lets an Operation's response be compressed. Never set it if the response can carry a credential: its
+	// compressed size would tell whether text that someone else chose matches a part of that (BREACH).
+	Compress bool
 	// AcceptsIdempotencyKey is set if the route honors IdempotencyKeyHeader.
 	AcceptsIdempotencyKey bool
 	// AlsoOperator makes a member's route available to operators too, on their hosts.

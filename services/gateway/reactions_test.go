@@ -27,17 +27,22 @@ func TestReactions_ShareWritesInAStorm(t *testing.T) {
 			synctest.Wait()
 			return len(c.Frames)
 		}
-		require.Equal(t, 1, framesAfter(nostr.KindReaction), "the first must not wait")
-		for range 4 {
-			elapse(50 * time.Millisecond)
-			require.Equal(t, 1, framesAfter(nostr.KindReaction))
+		for n := 1; n <= 30; n++ {
+			require.Equal(t, n, framesAfter(nostr.KindReaction), "ten a second must not wait")
+			elapse(100 * time.Millisecond)
 		}
-		elapse(50 * time.Millisecond)
-		require.Len(t, c.Frames, 5)
+		for n := 31; n <= 40; n++ {
+			require.Equal(t, n, framesAfter(nostr.KindReaction), "ten at once must not wait")
+		}
+		for range 5 {
+			require.Equal(t, 40, framesAfter(nostr.KindReaction))
+			elapse(50 * time.Millisecond)
+		}
+		require.Len(t, c.Frames, 45)
 
-		require.Equal(t, 5, framesAfter(nostr.KindReaction))
-		require.Equal(t, 7, framesAfter(nostr.KindChat), "a message must not wait, or overtake a reaction")
-		elapse(500 * time.Millisecond)
-		require.Equal(t, 8, framesAfter(nostr.KindReaction), "the storm has ended")
+		require.Equal(t, 45, framesAfter(nostr.KindReaction))
+		require.Equal(t, 47, framesAfter(nostr.KindChat), "a message must not wait, or overtake a reaction")
+		elapse(200 * time.Millisecond)
+		require.Equal(t, 48, framesAfter(nostr.KindReaction), "the storm has ended")
 	})
 }

@@ -210,12 +210,12 @@ func TestRespond_PreemptsStalledResponseOfBusiestNetwork(t *testing.T) {
 		for range 2 {
 			conn, peer := net.Pipe()
 			defer peer.Close()
-			go func() { ended <- m.respond(stalledWriter{httptest.NewRecorder(), conn}, busy, large) }()
+			go func() { ended <- m.respond(stalledWriter{httptest.NewRecorder(), conn}, busy, &api.Route{}, large) }()
 		}
 		synctest.Wait()
-		require.Equal(t, fault.Overloaded, fault.ReasonOf(m.respond(httptest.NewRecorder(), busy, large)))
-		require.NoError(t, m.respond(httptest.NewRecorder(), busy, "small"))
-		require.NoError(t, m.respond(httptest.NewRecorder(), other, large))
+		require.Equal(t, fault.Overloaded, fault.ReasonOf(m.respond(httptest.NewRecorder(), busy, &api.Route{}, large)))
+		require.NoError(t, m.respond(httptest.NewRecorder(), busy, &api.Route{}, "small"))
+		require.NoError(t, m.respond(httptest.NewRecorder(), other, &api.Route{}, large))
 		require.NoError(t, <-ended)
 		synctest.Wait()
 		require.Empty(t, ended)

@@ -98,7 +98,7 @@ func (m *Mux) Handle[In, Out any](op api.Operation[In, Out], handle Handler[In, 
 			return err
 		})
 		if err == nil {
-			err = m.respond(w, r, out)
+			err = m.respond(w, r, op.Route, out)
 		}
 		if m.cfg.Observe != nil {
 			m.cfg.Observe(r.Context(), err)
@@ -221,12 +221,20 @@ func ReadBody(w http.ResponseWriter, r *http.Request, maxBytes int) ([]byte, err
 }
 
 // respond sends out with status 200. After an error, it has written nothing.
-func (m *Mux) respond(w http.ResponseWriter, r *http.Request, out any) error {
+func (m *Mux) respond(w http.ResponseWriter, r *http.Request, route *api.Route, out any) error {
 	body, err := encodeJSON(out)
 	if err != nil {
 		return fmt.Errorf("encode response: %w", err)
 	}
+	var encoding string
+	if route.Compress {
+		w.Header().Add("Vary", "Accept-Encoding")
+		body, encoding = compress(r.Header, body)
+	}
 	write := func() error {
+		if encoding != "" { // not earlier, because a refusal can still take the body's place
+			w.Header().Set("Content-Encoding", encoding)
+		}
 		writeBody(w, http.StatusOK, body)
 		return nil
 	}

@@ -70,9 +70,9 @@ type Conn struct {
 	cancel  context.CancelFunc
 	handler Handler
 	queue   queue
-	pace    pace
-	space   space
 	program bool
+
+	eventPace, reactionPace pace
 
 	// The reader goroutine owns source and ws.
 	source source
@@ -190,7 +190,13 @@ func (c *Conn) SendEvents(frames ...wsframe.Frame) bool { return c.send(event, f
 // PaceEvents is like SendEvents, but on a connection that gets more than 40 such calls a second, the frames
 // wait for up to 20 ms. A write costs much the same for one frame as for several.
 func (c *Conn) PaceEvents(frames ...wsframe.Frame) bool {
-	return c.hold(c.pace.wait(time.Since(c.opened)), frames)
+	return c.hold(c.eventPace.wait(eventPacing, time.Since(c.opened)), frames)
+}
+
+// PaceReactions is like PaceEvents for reactions, which come in storms after an announcement. Up to ten calls a
+// second do not wait. Beyond that, they share one write every 250 ms.
+func (c *Conn) PaceReactions(frames ...wsframe.Frame) bool {
+	return c.hold(c.reactionPace.wait(reactionPacing, time.Since(c.opened)), frames)
 }
 
 // HoldEvents is like SendEvents, but the frames wait for about a second unless another frame follows.

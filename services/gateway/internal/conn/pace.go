@@ -5,30 +5,34 @@ import (
 	"time"
 )
 
-const (
-	// A connection is busy once it is more than calmBurst deliveries ahead of one per calmSpacing.
-	calmSpacing = 25 * time.Millisecond
-	calmBurst   = 8
-	// busyWait is how long a delivery to a busy connection waits for others to share its write.
-	busyWait = 20 * time.Millisecond
+// pacing says when deliveries to a connection wait to share a write. The connection is busy once it is more than
+// burst deliveries ahead of one per spacing. A delivery then waits for up to wait.
+type pacing struct {
+	spacing, wait time.Duration
+	burst         int
+}
+
+var (
+	eventPacing    = pacing{spacing: 25 * time.Millisecond, burst: 8, wait: 20 * time.Millisecond}
+	reactionPacing = pacing{spacing: 100 * time.Millisecond, burst: 10, wait: 250 * time.Millisecond}
 )
 
 // pace tells whether a connection is busy. It is a leaky bucket that overflows, so that a pause of twice
-// calmSpacing ends a busy period of any length. It is safe for concurrent use.
+// the spacing ends a busy period of any length. It is safe for concurrent use.
 type pace struct {
 	mu      sync.Mutex
 	emptyAt time.Duration
 }
 
 // wait counts a delivery, and returns how long it may wait. now is the time since any fixed moment.
-func (p *pace) wait(now time.Duration) time.Duration {
-	const capacity = calmBurst * calmSpacing
+func (p *pace) wait(rule pacing, now time.Duration) time.Duration {
+	capacity := time.Duration(rule.burst) * rule.spacing
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	level := min(max(p.emptyAt-now, 0), capacity) + calmSpacing
+	level := min(max(p.emptyAt-now, 0), capacity) + rule.spacing
 	p.emptyAt = now + level
 	if level > capacity {
-		return busyWait
+		return rule.wait
 	}
 	return 0
 }

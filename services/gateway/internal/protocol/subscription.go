@@ -120,7 +120,7 @@ func (sub *subscription) enqueue(batch *hub.Batch) bool {
 		sub.scheduleCursorLocked()
 	}
 	if batch.OnlyReactions {
-		return sub.s.conn.SpaceEvents(frames...)
+		return sub.s.conn.PaceReactions(frames...)
 	}
 	return sub.s.conn.PaceEvents(frames...)
 }
