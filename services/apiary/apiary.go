@@ -7,6 +7,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/platform/boot"
@@ -28,6 +29,9 @@ type Service struct {
 	gateway   *gateway.Service
 }
 
+// peerPingInterval is long, because a peer in this process can neither be cut off nor be replaced.
+const peerPingInterval = time.Second
+
 // New builds all services without starting them. base supplies telemetry, Postgres, NATS and the
 // data directory; New fills in the other fields. listen maps a service name to an optional gRPC
 // address for callers outside the process. The caller must call Close.
@@ -37,6 +41,7 @@ func New(ctx context.Context, cfg Config, base boot.Host, listen map[string]stri
 	}
 	cfg.Gateway.RelayPubkey = cfg.relayPubkey()
 	base.Shared = cfg.Shared
+	base.Alone = true
 	base.RPC.Memory = rpc.NewMemory()
 	base.BusKey = cmp.Or(base.BusKey, buskey.New())
 	s := &Service{rpc: base.RPC, group: lifecycle.NewGroup(lifecycle.Config{})}
@@ -50,7 +55,7 @@ func New(ctx context.Context, cfg Config, base boot.Host, listen map[string]stri
 		host.Peers = map[string]*rpc.PeersConfig{}
 		host.MinPeers = map[string]int{}
 		for _, peer := range d.Peers {
-			host.Peers[peer] = &rpc.PeersConfig{Targets: []string{"mem:///" + peer}}
+			host.Peers[peer] = &rpc.PeersConfig{Targets: []string{"mem:///" + peer}, PingInterval: peerPingInterval}
 			host.MinPeers[peer] = 1 // otherwise the first client requests could fail
 		}
 		inst, err := boot.NewInstance(ctx, d, host)

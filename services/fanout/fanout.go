@@ -30,6 +30,8 @@ type Bus interface {
 	Listen(ctx context.Context, subject string, handle func(context.Context, bus.Msg), resync func(context.Context)) error
 	// Ping makes a round trip to the NATS server.
 	Ping(ctx context.Context) error
+	// InProcess reports whether the NATS server runs in this process.
+	InProcess() bool
 }
 
 // Search is the subset of the search API that the service uses. See NewSearch.

@@ -29,7 +29,7 @@ func (s *Service) load(deps Deps) replicas.Load {
 // rebalance moves connections to lighter gateways until ctx is done.
 func (s *Service) rebalance(ctx context.Context) {
 	b := balance.Balancer{Move: s.moveSockets}
-	for s.cfg.RebalanceInterval > 0 && lifecycle.Sleep(ctx, s.cfg.RebalanceInterval) {
+	for s.cfg.RebalanceInterval > 0 && lifecycle.Sleep(ctx, lifecycle.OnTick(s.cfg.RebalanceInterval)) {
 		b.Round(time.Now(), s.conns.Len(), s.replicas.Others())
 	}
 }

@@ -118,7 +118,7 @@ func (h *Health) Run(ctx context.Context, ready func()) error {
 	ready()
 	var running sync.WaitGroup
 	defer running.Wait()
-	for watched := 0; ctx.Err() == nil; lifecycle.Sleep(ctx, checkInterval) {
+	for watched := 0; ctx.Err() == nil; lifecycle.Sleep(ctx, lifecycle.OnTick(checkInterval)) {
 		h.mu.Lock()
 		added := h.monitors[watched:] // the all-in-one adds its checks after it has started Postgres
 		h.mu.Unlock()
@@ -144,7 +144,7 @@ func (h *Health) watch(ctx context.Context, m *monitor) {
 		if ctx.Err() == nil { // ignore failures caused by shutdown
 			h.record(ctx, m, err)
 		}
-		lifecycle.Sleep(ctx, m.interval()-time.Since(start))
+		lifecycle.Sleep(ctx, lifecycle.OnTick(m.interval()-time.Since(start)))
 	}
 }
 

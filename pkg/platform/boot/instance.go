@@ -49,6 +49,8 @@ type Host struct {
 	EmbeddedNATS nats.InProcessConnProvider
 	// BusKey is set if all services run in this process. Otherwise, the replicas agree on one.
 	BusKey *buskey.Key
+	// Alone is set if the service cannot have other replicas, so that it need not report to them.
+	Alone bool
 
 	GRPC rpc.ServerConfig
 	// MemoryName, if set, also serves the instance at mem:///MemoryName in RPC.Memory.
@@ -159,7 +161,9 @@ func (i *Instance) connect(ctx context.Context, d Descriptor, h Host) (err error
 		return err
 	}
 	i.env.Replicas = replicas.NewSet(d.Name, i.env.Bus, i.env.Draining, h.RPC.Log)
-	i.add("replicas", i.env.Replicas)
+	if !h.Alone {
+		i.add("replicas", i.env.Replicas)
+	}
 	if i.env.DB != nil {
 		i.env.Demand = demand.NewSignal(i.env.Bus)
 		i.add("demand", i.env.Demand)
@@ -262,6 +266,7 @@ func (i *Instance) add(name string, component lifecycle.Service) {
 func (i *Instance) Run(ctx context.Context, ready func()) error {
 	if i.env.Demand != nil {
 		ctx = lifecycle.WithIdle(ctx, i.env.Demand.Idle)
+		ctx = lifecycle.WithQuiet(ctx, i.env.Demand.Quiet)
 	}
 	return i.group.Run(ctx, ready)
 }

@@ -108,6 +108,8 @@ type Bus struct {
 	closed  <-chan struct{} // closed when Close begins
 	stop    func()          // closes closed
 	running sync.WaitGroup
+	// inProcess is set if the server runs in this process.
+	inProcess bool
 	// generation is incremented on every successful connect, and for every new key.
 	generation atomic.Uint64
 	// down is true at first, and from a disconnect until the next connect. The client holds its
@@ -150,7 +152,7 @@ func Connect(ctx context.Context, cfg Config, opts Options) (*Bus, error) {
 	lifetime, stop := context.WithCancel(context.WithoutCancel(ctx))
 	b := &Bus{
 		log: opts.Log, sampledLog: telemetry.Sampled(opts.Log, time.Minute), closed: lifetime.Done(), stop: stop,
-		changed: make(chan struct{}), states: make(map[string]*stateCache),
+		changed: make(chan struct{}), states: make(map[string]*stateCache), inProcess: opts.InProcess != nil,
 	}
 	if err := b.start(lifetime, cfg, opts); err != nil {
 		stop()
@@ -163,6 +165,9 @@ func Connect(ctx context.Context, cfg Config, opts Options) (*Bus, error) {
 	}
 	return b, nil
 }
+
+// InProcess reports whether the server runs in this process, where no network can silence it.
+func (b *Bus) InProcess() bool { return b.inProcess }
 
 // start connects, and keeps the connection and the key up to date until ctx is done.
 func (b *Bus) start(ctx context.Context, cfg Config, opts Options) (err error) {

@@ -129,7 +129,8 @@ func (b *Bus) natsOptions(ctx context.Context, cfg Config, opts Options) []nats.
 		list = append(list, nats.RootCAs(cfg.CA))
 	}
 	if opts.InProcess != nil {
-		list = append(list, nats.InProcessServer(opts.InProcess))
+		// No network can cut this connection, so frequent pings would only wake an idle process.
+		list = append(list, nats.InProcessServer(opts.InProcess), nats.PingInterval(nats.DefaultPingInterval))
 	}
 	return list
 }

@@ -81,7 +81,7 @@ func (u *Utilization) Run(ctx context.Context, ready func()) error {
 	for {
 		crowded := 0
 		for range windowSeconds {
-			if !lifecycle.Sleep(ctx, time.Second) {
+			if !lifecycle.Sleep(ctx, lifecycle.UntilTick(time.Second)) {
 				return nil
 			}
 			if u.isCrowded() {

@@ -24,7 +24,8 @@ import (
 )
 
 const (
-	// PollInterval is how often a consumer looks for work that NATS has not announced.
+	// PollInterval is how often a consumer looks for work that NATS has not announced. It backs off while
+	// the relay is [lifecycle.Quiet], unless it has no other way to hear of entries.
 	PollInterval = time.Second
 	// maxPollStretch is the highest number of intervals between two polls of one replica.
 	maxPollStretch = 4
@@ -109,7 +110,8 @@ func (c *Consumer) Run(ctx context.Context, ready func()) error {
 	return nil
 }
 
-// dispatcher reads batches and hands each to a goroutine. Only run's goroutine uses scheduler and foreign.
+// dispatcher reads batches and hands each to a goroutine. Only run's goroutine uses scheduler, foreign and
+// emptyAt.
 type dispatcher struct {
 	*Consumer
 	scheduler scheduler
@@ -119,6 +121,8 @@ type dispatcher struct {
 	purges    chan []int64          // the purges that a poll found
 	workers   chan struct{}         // limits the calls to Handle
 	running   sync.WaitGroup
+	// emptyAt is the time of the last poll if that found nothing, or else zero.
+	emptyAt time.Time
 }
 
 func (d *dispatcher) listen(ctx context.Context) {
@@ -149,6 +153,7 @@ func (d *dispatcher) run(ctx context.Context) {
 			skipped := time.Duration(min(len(d.Replicas.Others()), maxPollStretch-1))
 			nextPoll = time.Now().Add(lifecycle.UntilTick(PollInterval) + skipped*PollInterval)
 			d.scheduler.forgetIdle(now)
+			poll = !d.backsOff(ctx)
 		}
 		communities, next := d.scheduler.take(now, nextPoll)
 		if poll || len(communities) > 0 {
@@ -157,6 +162,13 @@ func (d *dispatcher) run(ctx context.Context) {
 		}
 		d.receive(ctx, next)
 	}
+}
+
+// backsOff reports whether to skip a poll. A consumer of audit records has no Bus, because services other than ingest
+// append them without an announcement.
+func (d *dispatcher) backsOff(ctx context.Context) bool {
+	onlyPolls := d.Handle != nil && d.Bus == nil
+	return !onlyPolls && time.Since(d.emptyAt) < lifecycle.QuietInterval-PollInterval && lifecycle.Quiet(ctx)
 }
 
 // receive applies the wakeups and outcomes that have arrived. It waits for one until the deadline.
@@ -206,6 +218,10 @@ func (d *dispatcher) dispatch(ctx context.Context, communities []tenant.ID, poll
 	}
 	if poll {
 		d.addPending(w.pending)
+		d.emptyAt = time.Time{}
+		if err == nil && len(w.pending)+len(w.purges) == 0 {
+			d.emptyAt = time.Now()
+		}
 	}
 	for _, community := range communities {
 		if b := w.batches[community]; b != nil {

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -8,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
+	"github.com/apiary-relay/apiary/pkg/platform/bus"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
@@ -38,5 +41,24 @@ func TestRestAfter_MovesOnlyABusyCommunityOffTheTick(t *testing.T) {
 			offsets[offset.Truncate(10*time.Millisecond)] = true
 		}
 		require.Greater(t, len(offsets), 5)
+	})
+}
+
+func TestBacksOff_OnlyAfterAnEmptyPollOfAQuietRelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		quiet := lifecycle.WithQuiet(t.Context(), func() bool { return true })
+		handle := func(context.Context, *Batch) error { return nil }
+		d := &dispatcher{Consumer: &Consumer{Handle: handle, Bus: &bus.Bus{}}}
+		require.False(t, d.backsOff(quiet), "the last poll found work")
+		d.emptyAt = time.Now()
+		require.True(t, d.backsOff(quiet))
+		require.False(t, d.backsOff(t.Context()), "ingest commits")
+
+		d.Bus = nil
+		require.False(t, d.backsOff(quiet), "nothing announces its entries")
+		d.Handle = nil
+		require.True(t, d.backsOff(quiet), "ingest requests every purge")
+		lifecycle.Sleep(t.Context(), lifecycle.QuietInterval)
+		require.False(t, d.backsOff(quiet), "an announcement can be lost")
 	})
 }

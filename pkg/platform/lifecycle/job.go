@@ -29,7 +29,7 @@ type Step func(ctx context.Context) (more bool, err error)
 type Job struct {
 	// Name is unique within the service.
 	Name string
-	// Interval is the delay between runs. 0 disables the job.
+	// Interval is the delay between runs, which [OnTick] can shorten. 0 disables the job.
 	Interval time.Duration
 	Step     Step
 	// Timeout limits one step (default 30 s).
@@ -45,6 +45,11 @@ type Job struct {
 	// Standby, if set, reports whether another replica has the job; see replicas.Set.Divide. This replica then
 	// runs it only at startup, when woken, after a failure, and every 30 intervals.
 	Standby func() bool
+	// BacksOff marks a job whose work follows a commit of ingest. While the relay is [Quiet], it runs only every
+	// QuietInterval.
+	BacksOff bool
+	// DueWithin, if set, reports whether stored work falls due within a time, which suspends BacksOff.
+	DueWithin func(context.Context, time.Duration) (bool, error)
 	// Paused, if set, reports whether intervals do not count. The job still runs at startup, when woken and after
 	// a failure.
 	Paused func() bool
@@ -109,15 +114,33 @@ func (j Job) run(ctx context.Context, log *slog.Logger, failed func()) {
 }
 
 func (j Job) awaitNextRun(ctx context.Context, wake <-chan struct{}) {
-	for intervals := 0; sleepOrWake(ctx, j.Interval, wake); {
+	latest := time.Now().Add(QuietInterval)
+	// Only a commit adds a deadline, and that ends the quiet, so one answer serves the whole wait.
+	hasDeadline := sync.OnceValue(func() bool { return j.hasDeadline(ctx, time.Until(latest)) })
+	for intervals := 0; sleepOrWake(ctx, OnTick(j.Interval), wake); {
 		if j.Paused != nil && j.Paused() {
 			continue
 		}
 		intervals++
-		if intervals == standbyIntervals || j.Standby == nil || !j.Standby() {
+		switch {
+		case intervals == standbyIntervals:
+			return
+		case j.Standby != nil && j.Standby():
+		case !j.BacksOff || !Quiet(ctx) || time.Until(latest) < j.Interval || hasDeadline():
 			return
 		}
 	}
+}
+
+// hasDeadline is true if it cannot tell, so that the step runs and reports the failure.
+func (j Job) hasDeadline(ctx context.Context, within time.Duration) bool {
+	if j.DueWithin == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, j.Interval)
+	defer cancel()
+	due, err := j.DueWithin(ctx, within)
+	return due || err != nil
 }
 
 // sleepOrWake reports whether d has passed before wake delivered or ctx was done.

@@ -30,3 +30,12 @@ func UntilTick(period time.Duration) time.Duration {
 	}
 	return left
 }
+
+// OnTick shortens d, so that a timer ends on a whole second and shares that wakeup with others. An idle process
+// spends most of its CPU time on waking up. It returns d if no whole second lies within it.
+func OnTick(d time.Duration) time.Duration {
+	if first := UntilTick(time.Second); first <= d {
+		return first + (d - first).Truncate(time.Second)
+	}
+	return d
+}

@@ -80,6 +80,7 @@ func (s *scope) adopt(ctx context.Context, job lifecycle.Job) lifecycle.Job {
 		defer running.Unlock()
 		return step(ctx)
 	}
+	job.BacksOff = false // a test that moves a deadline in the database announces nothing
 	job.Paused = func() bool { return s.waits.Load() == 0 }
 	if job.Interval == 0 || job.Interval > maxInterval && job.Wake == nil {
 		return job

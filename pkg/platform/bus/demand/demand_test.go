@@ -22,12 +22,12 @@ type hub struct {
 	down     bool
 }
 
-func (h *hub) Notify(ctx context.Context, name string, _ []byte) error {
+func (h *hub) Notify(ctx context.Context, name string, payload []byte) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.sent++
 	for _, handle := range h.handlers {
-		handle(ctx, bus.Msg{Subject: name})
+		handle(ctx, bus.Msg{Subject: name, Data: payload})
 	}
 	return nil
 }
@@ -73,6 +73,33 @@ func TestSignal_FollowsAnotherReplicasRequests(t *testing.T) {
 		synctest.Wait()
 		require.True(t, working.Idle())
 		require.InDelta(t, 20, h.sent, 1, "two announcements a second")
+	})
+}
+
+func TestSignal_IsQuietWithoutCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &hub{}
+		ingest := h.start(t)
+		polling := h.start(t)
+		require.False(t, polling.Quiet(), "it has only begun to listen")
+		lifecycle.Sleep(t.Context(), time.Minute)
+		ingest.Note()
+		synctest.Wait()
+		require.True(t, polling.Quiet(), "a read gives pollers no work")
+
+		lifecycle.Sleep(t.Context(), time.Minute)
+		for range 100 {
+			ingest.NoteCommit()
+			lifecycle.Sleep(t.Context(), 100*time.Millisecond)
+			require.False(t, polling.Quiet())
+			require.True(t, polling.Idle(), "bulk work must not slow itself down")
+		}
+		lifecycle.Sleep(t.Context(), 5*time.Second)
+		require.False(t, polling.Quiet(), "a poller may not have looked yet")
+		lifecycle.Sleep(t.Context(), 4*time.Second)
+		require.True(t, polling.Quiet())
+		h.down = true
+		require.False(t, polling.Quiet(), "NATS is down")
 	})
 }
 

@@ -62,7 +62,7 @@ const (
 	AllStatusReplies = AllStatusRequests + ".reply"
 	// Committed carries the busv1.Committed messages that wake commit log consumers.
 	Committed = "committed"
-	// Demand carries empty messages, which say that a replica is serving people.
+	// Demand carries the messages of package demand, which say that a replica is serving people, or has committed.
 	Demand = "demand"
 	// LoginQueue carries the gateways' notices about users who log in or wait to.
 	LoginQueue = "admission"

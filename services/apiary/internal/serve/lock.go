@@ -156,7 +156,7 @@ func (l *instanceLock) watch(ctx context.Context) error {
 // wait returns when the session has ended or ctx is done.
 func (l *instanceLock) wait(ctx context.Context) error {
 	for ctx.Err() == nil {
-		waitCtx, cancel := context.WithTimeout(ctx, lockPingInterval)
+		waitCtx, cancel := context.WithTimeout(ctx, lifecycle.OnTick(lockPingInterval))
 		_, err := l.conn.WaitForNotification(waitCtx) // returns early only if the connection closes
 		cancel()
 		if err != nil && l.conn.IsClosed() {

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/platform/bus"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/platform/limit"
 	"github.com/apiary-relay/apiary/pkg/platform/telemetry"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -176,15 +177,8 @@ func (s *Set) Run(ctx context.Context) {
 // pollHeads finds the entries whose NATS messages were lost with no later message to reveal the
 // gap.
 func (s *Set) pollHeads(ctx context.Context) {
-	tick := time.NewTicker(s.cfg.PollInterval)
-	defer tick.Stop()
 	lastContact := time.Now()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for lifecycle.Sleep(ctx, lifecycle.UntilTick(s.cfg.PollInterval)) {
 		err := s.poll(ctx)
 		if err != nil && ctx.Err() == nil {
 			s.Log.LogAttrs(ctx, slog.LevelWarn, "reading the heads of the logs failed", slog.Any(telemetry.KeyError, err))

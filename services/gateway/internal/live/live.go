@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// tick is the resolution of timeouts and backoffs. Every other one shares its wakeup with rpc.Peers.
+	// tick is the resolution of timeouts and backoffs. Without any, Run wakes only once a second.
 	tick = 125 * time.Millisecond
 	// minDelay is how long a deferred registration waits at least for the client to close it.
 	minDelay = 20 * time.Millisecond
@@ -38,6 +38,7 @@ type Live struct {
 	metrics *metrics.Metrics
 	peers   *rpc.Peers
 	inbox   inbox
+	ticker  *lifecycle.Ticker
 
 	mu          sync.Mutex
 	links       map[*link]struct{} // those that may get registrations
@@ -66,7 +67,7 @@ type inbox struct {
 // New returns a Live. Registrations wait until Run is called.
 func New(cfg Config, peers *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Live {
 	return &Live{
-		cfg: cfg, peers: peers, log: log, metrics: m,
+		cfg: cfg, peers: peers, log: log, metrics: m, ticker: lifecycle.NewTicker(tick),
 		inbox: inbox{deferred: make(map[tenant.ID][]*Registration), wake: make(chan struct{}, 1)},
 		links: make(map[*link]struct{}), communities: make(map[tenant.ID]*community),
 		behind: make(map[*Registration]struct{}), lastSample: time.Now(), gateways: 1,
@@ -104,6 +105,7 @@ func (lv *Live) RegisterLater(r *Registration) {
 	lv.inbox.mu.Lock()
 	defer lv.inbox.mu.Unlock()
 	lv.inbox.deferred[r.spec.Community] = append(lv.inbox.deferred[r.spec.Community], r)
+	lv.ticker.Hurry()
 }
 
 // Expedite ends the delay of a community's deferred registrations. Call it before a write, which
@@ -130,6 +132,9 @@ func (lv *Live) registerDeferred(now time.Time) {
 		if n == len(waiting) {
 			delete(lv.inbox.deferred, community)
 		}
+	}
+	if len(lv.inbox.deferred) > 0 {
+		lv.ticker.Hurry()
 	}
 	lv.inbox.mu.Unlock()
 	lv.registerAll(due)
@@ -172,18 +177,16 @@ func (lv *Live) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { lv.peers.Each(ctx, lv.serve) })
-	timer := time.NewTimer(tick)
-	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-lv.inbox.wake:
 			lv.removeEnded()
-		case <-timer.C:
+		case <-lv.ticker.C():
+			lv.ticker.Rest()
 			lv.registerDeferred(time.Now())
 			lv.onTick(ctx)
-			timer.Reset(lifecycle.UntilTick(tick))
 		}
 	}
 }
@@ -203,6 +206,9 @@ func (lv *Live) onTick(ctx context.Context) {
 	lv.receipts.expire(now)
 	lv.sampleRank(now)
 	lv.rebalance(ctx, now)
+	if len(lv.behind) > 0 || !lv.rebalanceAt.IsZero() {
+		lv.ticker.Hurry()
+	}
 }
 
 // signal wakes the receiver of c without blocking.

@@ -160,6 +160,7 @@ func (lv *Live) markBehind(r *Registration) {
 	if _, ok := lv.behind[r]; !ok {
 		lv.behind[r] = struct{}{}
 		r.behindSince = time.Now()
+		lv.ticker.Hurry()
 	}
 }
 

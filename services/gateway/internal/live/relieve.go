@@ -85,6 +85,7 @@ func (lv *Live) relieve(ctx context.Context, from, to *link) {
 		conn.link = to
 		conn.community.unbalanced = true
 	}
+	lv.ticker.Hurry()
 	from.load.relievedAt = time.Now()
 	to.load.utilization += excess // until its next report
 	lv.log.LogAttrs(ctx, slog.LevelInfo, "moving connections off a saturated fanout replica",

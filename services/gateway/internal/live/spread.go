@@ -83,7 +83,7 @@ func (lv *Live) leave(r *Registration) {
 
 // sampleRank applies a new rank to new connections at once, and to the others once it has lasted for rankSettleTime.
 func (lv *Live) sampleRank(now time.Time) {
-	if now.Sub(lv.lastSample) < sampleInterval {
+	if now.Sub(lv.lastSample) < sampleInterval-tick/2 { // ticks are not exact
 		return
 	}
 	lv.lastSample = now
@@ -146,6 +146,7 @@ func (lv *Live) replicasChanged(delay time.Duration) {
 	if at := time.Now().Add(delay); lv.rebalanceAt.IsZero() || at.Before(lv.rebalanceAt) {
 		lv.rebalanceAt = at
 	}
+	lv.ticker.Hurry()
 }
 
 // rebalance places all connections anew if that is due, and moves the registrations that are not on their
@@ -177,6 +178,7 @@ func (lv *Live) rebalance(ctx context.Context, now time.Time) {
 		c.unbalanced = moves == maxMoves
 	}
 	if moves > 0 {
+		lv.ticker.Hurry() // more can remain
 		lv.metrics.Resumed(ctx, metrics.OutcomeRebalanced, int64(moves))
 	}
 }

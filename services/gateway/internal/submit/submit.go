@@ -116,6 +116,7 @@ type Submitter struct {
 	log     *slog.Logger
 	metrics *metrics.Metrics
 	peers   *rpc.Peers
+	sweeps  *lifecycle.Ticker
 
 	mu      sync.Mutex
 	stopped bool
@@ -127,7 +128,9 @@ type Submitter struct {
 
 // New returns a Submitter. Submissions are queued until Run is called.
 func New(cfg Config, peers *rpc.Peers, log *slog.Logger, m *metrics.Metrics) *Submitter {
-	return &Submitter{cfg: cfg, peers: peers, log: log, metrics: m, held: map[uint64]*job{}}
+	return &Submitter{
+		cfg: cfg, peers: peers, log: log, metrics: m, sweeps: lifecycle.NewTicker(sweepInterval), held: map[uint64]*job{},
+	}
 }
 
 // Submit queues sub without blocking. The caller must limit the number of unfinished submissions.
@@ -137,6 +140,7 @@ func (s *Submitter) Submit(sub Submission) {
 	s.mu.Lock()
 	queued := s.submitLocked(j)
 	s.mu.Unlock()
+	s.sweeps.Hurry()
 	if !queued {
 		j.fail(fault.Overloaded)
 	}
@@ -274,8 +278,14 @@ const sweepInterval = 500 * time.Millisecond
 // sweepLoop periodically sends the batched jobs, and fails those that have timed out. All gateways do so
 // at the same time, which lets ingest and fanout handle their events together.
 func (s *Submitter) sweepLoop(ctx context.Context) {
-	for lifecycle.Sleep(ctx, lifecycle.UntilTick(sweepInterval)) {
-		s.sweep(time.Now())
+	for {
+		select {
+		case <-s.sweeps.C():
+			s.sweeps.Rest()
+			s.sweep(time.Now())
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
@@ -291,6 +301,9 @@ func (s *Submitter) sweep(now time.Time) {
 		timedOut = append(timedOut, j)
 		return true
 	})
+	if len(s.waiting) > 0 || slices.ContainsFunc(streams, func(st *stream) bool { return !st.idle() }) {
+		s.sweeps.Hurry()
+	}
 	s.mu.Unlock()
 	for _, j := range timedOut {
 		j.fail(fault.Overloaded)

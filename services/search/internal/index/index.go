@@ -80,7 +80,7 @@ func (x *Index) Run(ctx context.Context, ready func()) error {
 	var loop sync.WaitGroup
 	defer loop.Wait()
 	loop.Go(func() {
-		job := lifecycle.Job{Name: "index", Interval: pollInterval, Step: lifecycle.Paced(x.Step)}
+		job := lifecycle.Job{Name: "index", Interval: pollInterval, BacksOff: true, Step: lifecycle.Paced(x.Step)}
 		lifecycle.RunJobs(ctx, "search", x.log, x.meter, x.consumer.Replicas.Divide(job)...)
 	})
 	return x.consumer.Run(ctx, ready)

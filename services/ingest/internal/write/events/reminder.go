@@ -145,6 +145,15 @@ func (s *Store) Remind(ctx context.Context, now time.Time, limit int) (published
 	return published, found, nil
 }
 
+// RemindsWithin reports whether Remind will have work within d.
+func (s *Store) RemindsWithin(ctx context.Context, d time.Duration) (bool, error) {
+	communities, err := sqlRemindCommunities(time.Now().Add(d).Unix(), 1).All(ctx, s.Pool)
+	if err != nil {
+		return false, fmt.Errorf("find reminders: %w", err)
+	}
+	return len(communities) > 0, nil
+}
+
 // remind publishes one batch of a community's reminders.
 func (s *Store) remind(
 	ctx context.Context, community tenant.ID, now time.Time, limit int,
