@@ -74,20 +74,38 @@ const redacted = "redacted"
 // Sign sets e's PubKey, ID and Sig. Signatures are deterministic because the BIP-340 auxiliary data
 // is zero. Each is verified before it is returned, so that a hardware fault cannot leak the key.
 // Sign returns ErrBadSecret for a nil or zero key. After any error, e must not be used.
-func (e *Event) Sign(secret *SecretKey) error { return e.signWith(secret, sign) }
+func (e *Event) Sign(secret *SecretKey) error { return SignEach(secret, []*Event{e}) }
+
+// SignEach is like Sign for each event. Verifying is most of a signature's cost, so it verifies them as a batch.
+// After any error, none of the events must be used.
+func SignEach(secret *SecretKey, events []*Event) error {
+	for _, e := range events {
+		if err := e.signWith(secret, [32]byte{}); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(VerifyEach(events)...); err != nil {
+		return fmt.Errorf("sign events: %w", err)
+	}
+	return nil
+}
 
 // SignRandomized is like Sign with random auxiliary data, and takes a quarter of the time, because it does not verify
 // the signature. The fault that leaks a key gives two signatures the same nonce, which random data prevents. A fault
 // can still yield an invalid signature, so use it only for events that are not stored.
-func (e *Event) SignRandomized(secret *SecretKey) error { return e.signWith(secret, signRandomized) }
+func (e *Event) SignRandomized(secret *SecretKey) error {
+	var aux [32]byte
+	_, _ = rand.Read(aux[:]) // never fails
+	return e.signWith(secret, aux)
+}
 
-func (e *Event) signWith(secret *SecretKey, sign func(*SecretKey, *[32]byte) (Sig, error)) error {
+func (e *Event) signWith(secret *SecretKey, aux [32]byte) error {
 	if secret == nil || secret.key == nil {
 		return ErrBadSecret
 	}
 	e.PubKey = secret.pub
 	e.ID = e.ComputeID()
-	sig, err := sign(secret, (*[32]byte)(&e.ID))
+	sig, err := signUnverified(secret, (*[32]byte)(&e.ID), aux)
 	if err != nil {
 		return fmt.Errorf("sign event: %w", err)
 	}
@@ -108,19 +126,17 @@ func (k *SecretKey) SignDigest(digest *[32]byte) (Sig, error) {
 	return sig, nil
 }
 
-func signRandomized(secret *SecretKey, msg *[32]byte) (Sig, error) {
-	var aux [32]byte
-	_, _ = rand.Read(aux[:]) // never fails
-	s, err := schnorr.Sign(secret.key, msg[:], schnorr.CustomNonce(aux), schnorr.FastSign())
-	if err != nil {
-		return Sig{}, err
+// sign returns the verified BIP-340 signature of msg with all-zero auxiliary data.
+func sign(secret *SecretKey, msg *[32]byte) (Sig, error) {
+	sig, err := signUnverified(secret, msg, [32]byte{})
+	if err == nil && !VerifySignature(&secret.pub, msg, &sig) {
+		return Sig{}, ErrBadSignature
 	}
-	return Sig(s.Serialize()), nil
+	return sig, err
 }
 
-// sign returns the BIP-340 signature of msg with all-zero auxiliary data.
-func sign(secret *SecretKey, msg *[32]byte) (Sig, error) {
-	s, err := schnorr.Sign(secret.key, msg[:], schnorr.CustomNonce([32]byte{}))
+func signUnverified(secret *SecretKey, msg *[32]byte, aux [32]byte) (Sig, error) {
+	s, err := schnorr.Sign(secret.key, msg[:], schnorr.CustomNonce(aux), schnorr.FastSign())
 	if err != nil {
 		return Sig{}, err
 	}

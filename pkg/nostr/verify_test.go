@@ -36,6 +36,24 @@ func TestVerify_RejectsWrongAuthor(t *testing.T) {
 	require.ErrorIs(t, e.Verify(), nostr.ErrBadSignature, "public key not on the curve")
 }
 
+func TestSignEach_MatchesSign(t *testing.T) {
+	t.Parallel()
+	key, err := nostr.GenerateSecretKey()
+	require.NoError(t, err)
+	events := make([]*nostr.Event, 20) // enough for a batch
+	for i := range events {
+		events[i] = &nostr.Event{CreatedAt: int64(i)}
+	}
+	require.NoError(t, nostr.SignEach(key, events))
+	for i, e := range events {
+		alone := &nostr.Event{CreatedAt: int64(i)}
+		require.NoError(t, alone.Sign(key))
+		require.Equal(t, alone, e)
+		require.NoError(t, e.Verify())
+	}
+	require.ErrorIs(t, nostr.SignEach(nil, events), nostr.ErrBadSecret)
+}
+
 func TestSignRandomized_NeverRepeatsANonce(t *testing.T) {
 	t.Parallel()
 	key, err := nostr.GenerateSecretKey()

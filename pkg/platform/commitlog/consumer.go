@@ -111,7 +111,7 @@ func (c *Consumer) Run(ctx context.Context, ready func()) error {
 }
 
 // dispatcher reads batches and hands each to a goroutine. Only run's goroutine uses scheduler, foreign and
-// emptyAt.
+// the times.
 type dispatcher struct {
 	*Consumer
 	scheduler scheduler
@@ -121,8 +121,8 @@ type dispatcher struct {
 	purges    chan []int64          // the purges that a poll found
 	workers   chan struct{}         // limits the calls to Handle
 	running   sync.WaitGroup
-	// emptyAt is the time of the last poll if that found nothing, or else zero.
-	emptyAt time.Time
+	// polledAt is the time of the last poll, and foundAt that of the last one that found work or failed.
+	polledAt, foundAt time.Time
 }
 
 func (d *dispatcher) listen(ctx context.Context) {
@@ -168,7 +168,8 @@ func (d *dispatcher) run(ctx context.Context) {
 // append them without an announcement.
 func (d *dispatcher) backsOff(ctx context.Context) bool {
 	onlyPolls := d.Handle != nil && d.Bus == nil
-	return !onlyPolls && time.Since(d.emptyAt) < lifecycle.QuietInterval-PollInterval && lifecycle.Quiet(ctx)
+	return !onlyPolls && lifecycle.Quiet(ctx) && time.Since(d.foundAt) >= lifecycle.QuietInterval &&
+		time.Since(d.polledAt) < lifecycle.QuietInterval-PollInterval
 }
 
 // receive applies the wakeups and outcomes that have arrived. It waits for one until the deadline.
@@ -218,9 +219,9 @@ func (d *dispatcher) dispatch(ctx context.Context, communities []tenant.ID, poll
 	}
 	if poll {
 		d.addPending(w.pending)
-		d.emptyAt = time.Time{}
-		if err == nil && len(w.pending)+len(w.purges) == 0 {
-			d.emptyAt = time.Now()
+		d.polledAt = time.Now()
+		if err != nil || len(w.pending)+len(w.purges) > 0 {
+			d.foundAt = d.polledAt
 		}
 	}
 	for _, community := range communities {

@@ -44,13 +44,13 @@ func TestRestAfter_MovesOnlyABusyCommunityOffTheTick(t *testing.T) {
 	})
 }
 
-func TestBacksOff_OnlyAfterAnEmptyPollOfAQuietRelay(t *testing.T) {
+func TestBacksOff_OnlyAfterEmptyPollsOfAQuietRelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		quiet := lifecycle.WithQuiet(t.Context(), func() bool { return true })
 		handle := func(context.Context, *Batch) error { return nil }
-		d := &dispatcher{Consumer: &Consumer{Handle: handle, Bus: &bus.Bus{}}}
-		require.False(t, d.backsOff(quiet), "the last poll found work")
-		d.emptyAt = time.Now()
+		d := &dispatcher{Consumer: &Consumer{Handle: handle, Bus: &bus.Bus{}}, polledAt: time.Now(), foundAt: time.Now()}
+		require.False(t, d.backsOff(quiet), "more unannounced work can follow")
+		d.foundAt = time.Now().Add(-lifecycle.QuietInterval)
 		require.True(t, d.backsOff(quiet))
 		require.False(t, d.backsOff(t.Context()), "ingest commits")
 

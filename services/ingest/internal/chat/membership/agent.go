@@ -116,12 +116,11 @@ type expiredAttestationsRow struct {
 }
 
 // Also reports whether a lease has run out or is due for renewal, which saves polling for that.
-// It looks $2 ahead.
-var sqlExpiredAttestations = stmt.Query2[int, time.Duration, expiredAttestationsRow](`
-SELECT ARRAY(SELECT community_id FROM ingest.agents WHERE until > '-infinity' AND until <= now() + $2::interval
+var sqlExpiredAttestations = stmt.Query1[int, expiredAttestationsRow](`
+SELECT ARRAY(SELECT community_id FROM ingest.agents WHERE until > '-infinity' AND until <= now()
         GROUP BY community_id ORDER BY min(until) LIMIT $1) AS communities,
     coalesce(least((SELECT min(renew_at) FROM ingest.people),
-        (SELECT min(until) FROM ingest.leases WHERE until > '-infinity')) <= now() + $2, false) AS lease_due`,
+        (SELECT min(until) FROM ingest.leases WHERE until > '-infinity')) <= now(), false) AS lease_due`,
 	stmt.Uses("agents_until", "leases_until", "people_renewal"), stmt.WallClock("an agent can attest again"),
 	stmt.CrossesCommunities("agents", "leases", "people"))
 
@@ -341,21 +340,12 @@ func AgentRole(ctx context.Context, r txn.Reader, owner nostr.PubKey) (policy.Ro
 	return role, nil
 }
 
-// ExpiresWithin reports whether ExpireAttestations will have work within d.
-func (s *Store) ExpiresWithin(ctx context.Context, d time.Duration) (bool, error) {
-	var row expiredAttestationsRow
-	if err := sqlExpiredAttestations(1, d).Scan(ctx, s.db.Pool, &row); err != nil {
-		return false, fmt.Errorf("find expiring attestations: %w", err)
-	}
-	return row.LeaseDue || len(row.Communities) > 0, nil
-}
-
 // ExpireAttestations processes up to limit expired attestations in each of up to limit communities,
 // and returns the number of communities. In a closed community it revokes the agents' connections
 // and bumps the ACL version to invalidate cached access.
 func (s *Store) ExpireAttestations(ctx context.Context, limit int) (int, error) {
 	var row expiredAttestationsRow
-	if err := sqlExpiredAttestations(limit, 0).Scan(ctx, s.db.Pool, &row); err != nil {
+	if err := sqlExpiredAttestations(limit).Scan(ctx, s.db.Pool, &row); err != nil {
 		return 0, fmt.Errorf("find expired attestations: %w", err)
 	}
 	if row.LeaseDue && s.OnLeaseDue != nil {

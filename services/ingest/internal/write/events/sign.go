@@ -57,7 +57,8 @@ func (t *transaction) sign(ctx context.Context, tx *txn.Tx, traceparent string, 
 	if err != nil {
 		return err
 	}
-	size := 0
+	var entries []*entry
+	var events []*nostr.Event
 	for i, d := range tx.Effects.Drafts {
 		e := &entry{ValidatedEvent: &policy.ValidatedEvent{Channel: d.Channel}, readers: d.Readers}
 		e.Community = tx.Community
@@ -79,17 +80,29 @@ func (t *transaction) sign(ctx context.Context, tx *txn.Tx, traceparent string, 
 		e.Event = &nostr.Event{
 			Kind: d.Kind, Tags: d.Tags, Content: d.Content, CreatedAt: max(times[i], previous[i].createdAt+1),
 		}
-		if err := e.Event.Sign(tx.Key); err != nil {
-			return err
+		if !d.Thread.IsZero() {
+			e.Reply = &policy.Reply{Parent: d.Thread, Root: d.Thread, Depth: 1}
 		}
+		entries = append(entries, e)
+		events = append(events, e.Event)
+	}
+	if err := nostr.SignEach(tx.Key, events); err != nil {
+		return err
+	}
+	return t.addSigned(tx, entries, budget)
+}
+
+// addSigned adds the entries that sign has made, unless they exceed budget, in bytes.
+func (t *transaction) addSigned(tx *txn.Tx, entries []*entry, budget int) error {
+	size := 0
+	for _, e := range entries {
 		e.Raw = e.Event.AppendJSON(nil)
 		e.ExpiresAt, _ = e.Event.Expiration()
 		if v := policy.AuthorizeEmitted(tx.CommunityState(), tx.Origin, len(e.Raw)); !v.Accepted() {
 			return &txn.RejectedError{Verdict: v}
 		}
 		size += len(e.Raw) + policy.EnvelopeOverhead
-		if !d.Thread.IsZero() {
-			e.Reply = &policy.Reply{Parent: d.Thread, Root: d.Thread, Depth: 1}
+		if e.Reply != nil {
 			size += policy.SummaryBytes + policy.EnvelopeOverhead
 		}
 		if size > budget {
