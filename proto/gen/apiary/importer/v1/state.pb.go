@@ -55,6 +55,12 @@ const (
 	RecordType_RECORD_TYPE_REFS RecordType = 13
 	// RECORD_TYPE_FILE has no effect. It notes that media has the file whose SHA-256 is id.
 	RecordType_RECORD_TYPE_FILE RecordType = 14
+	// RECORD_TYPE_PIN puts the stored message id first among a channel's pins.
+	RecordType_RECORD_TYPE_PIN RecordType = 15
+	// RECORD_TYPE_DEFAULT_CHANNEL makes new members join a channel.
+	RecordType_RECORD_TYPE_DEFAULT_CHANNEL RecordType = 16
+	// RECORD_TYPE_SCHEDULED_MESSAGE schedules the message of the stored kind 30360 in events, whose ID is id.
+	RecordType_RECORD_TYPE_SCHEDULED_MESSAGE RecordType = 17
 )
 
 // Enum value maps for RecordType.
@@ -75,6 +81,9 @@ var (
 		12: "RECORD_TYPE_REPOSITORY",
 		13: "RECORD_TYPE_REFS",
 		14: "RECORD_TYPE_FILE",
+		15: "RECORD_TYPE_PIN",
+		16: "RECORD_TYPE_DEFAULT_CHANNEL",
+		17: "RECORD_TYPE_SCHEDULED_MESSAGE",
 	}
 	RecordType_value = map[string]int32{
 		"RECORD_TYPE_UNSPECIFIED":       0,
@@ -92,6 +101,9 @@ var (
 		"RECORD_TYPE_REPOSITORY":        12,
 		"RECORD_TYPE_REFS":              13,
 		"RECORD_TYPE_FILE":              14,
+		"RECORD_TYPE_PIN":               15,
+		"RECORD_TYPE_DEFAULT_CHANNEL":   16,
+		"RECORD_TYPE_SCHEDULED_MESSAGE": 17,
 	}
 )
 
@@ -773,7 +785,7 @@ const file_apiary_importer_v1_state_proto_rawDesc = "" +
 	"\x06source\x18\x01 \x01(\v2\x1a.apiary.importer.v1.SourceR\x06source\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\fR\x03ids\"-\n" +
 	"\x13EraseEventsResponse\x12\x16\n" +
-	"\x06erased\x18\x01 \x01(\x03R\x06erased*\x8d\x03\n" +
+	"\x06erased\x18\x01 \x01(\x03R\x06erased*\xe6\x03\n" +
 	"\n" +
 	"RecordType\x12\x1b\n" +
 	"\x17RECORD_TYPE_UNSPECIFIED\x10\x00\x12\x15\n" +
@@ -791,7 +803,10 @@ const file_apiary_importer_v1_state_proto_rawDesc = "" +
 	"\x14RECORD_TYPE_WORKFLOW\x10\v\x12\x1a\n" +
 	"\x16RECORD_TYPE_REPOSITORY\x10\f\x12\x14\n" +
 	"\x10RECORD_TYPE_REFS\x10\r\x12\x14\n" +
-	"\x10RECORD_TYPE_FILE\x10\x0e2\xb1\x02\n" +
+	"\x10RECORD_TYPE_FILE\x10\x0e\x12\x13\n" +
+	"\x0fRECORD_TYPE_PIN\x10\x0f\x12\x1f\n" +
+	"\x1bRECORD_TYPE_DEFAULT_CHANNEL\x10\x10\x12!\n" +
+	"\x1dRECORD_TYPE_SCHEDULED_MESSAGE\x10\x112\xb1\x02\n" +
 	"\fStateService\x12^\n" +
 	"\vListRecords\x12&.apiary.importer.v1.ListRecordsRequest\x1a'.apiary.importer.v1.ListRecordsResponse\x12a\n" +
 	"\fApplyRecords\x12'.apiary.importer.v1.ApplyRecordsRequest\x1a(.apiary.importer.v1.ApplyRecordsResponse\x12^\n" +

@@ -241,7 +241,7 @@ func (im *copier) copyRepositories(ctx context.Context) error {
 	bar := progress.Count(im.env.Progress(), "copying", "repositories", int64(len(list)))
 	defer func() { _ = bar.Close() }()
 	for _, r := range list {
-		err := im.copyRepository(ctx, r.GetId(), nostr.PubKey(r.GetUser()))
+		err := im.copyRepository(ctx, r.GetId())
 		if err := im.skipLost(typeNames[refsRecord], r.GetId(), err); err != nil {
 			return err
 		}
@@ -258,13 +258,24 @@ type manifest struct {
 	Packs   []string          `json:"packs"` // object keys
 }
 
-func (im *copier) copyRepository(ctx context.Context, name string, owner nostr.PubKey) error {
+// manifestOf returns the digest of a repository's manifest. Once Buzz's database has it, the pointer in the bucket is
+// only a cache, and can be one push behind.
+func (im *copier) manifestOf(ctx context.Context, name string) (string, error) {
+	repo := im.state.repositories[name]
+	if repo.manifest != "" {
+		return repo.manifest, nil
+	}
+	pointer, err := im.read(ctx, fmt.Sprintf("repos/%s/%s/%s/pointer", im.id, repo.owner, name))
+	return strings.TrimSpace(string(pointer)), err
+}
+
+func (im *copier) copyRepository(ctx context.Context, name string) error {
 	count := im.to.Report.Of(typeNames[refsRecord])
-	pointer, err := im.read(ctx, fmt.Sprintf("repos/%s/%s/%s/pointer", im.id, owner, name))
+	digest, err := im.manifestOf(ctx, name)
 	if err != nil {
 		return err
 	}
-	done := seal(&record{Type: refsRecord, Id: name, Text: strings.TrimSpace(string(pointer))})
+	done := seal(&record{Type: refsRecord, Id: name, Text: digest})
 	if im.records.isCurrent(done) {
 		count.Unchanged++
 		return nil

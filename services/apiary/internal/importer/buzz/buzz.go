@@ -32,6 +32,7 @@ type sourceFlags struct {
 	SourceHost  string        `name:"host" help:"The community's host in Buzz, with any port. The default is HOST." env:"-" placeholder:"HOST"`
 	Open        bool          `help:"Declare that Buzz admits non-members, because BUZZ_REQUIRE_RELAY_MEMBERSHIP is off." env:"-"`
 	Ignore      []string      `help:"Declare that these unknown tables, columns or values restrict nothing. Use the names in the import's error." env:"-" placeholder:"NAME"`
+	Waive       []string      `help:"Import without these restrictions, which Apiary cannot enforce. Use the names in the import's error." env:"-" placeholder:"NAME"`
 }
 
 // Import is the "apiary import buzz" command.
@@ -39,7 +40,7 @@ type Import struct {
 	importer.DestinationFlags `embed:""`
 
 	Buzz  sourceFlags `embed:"" prefix:"buzz." group:"Source"`
-	Final bool        `help:"Declare that Buzz has stopped, and start the scheduled workflows." env:"-"`
+	Final bool        `help:"Declare that Buzz has stopped, and start the scheduled workflows and messages." env:"-"`
 }
 
 // copier is one run of Import.
@@ -55,6 +56,8 @@ type copier struct {
 	withheld map[string][]mention
 	// id is the community's UUID in Buzz.
 	id string
+	// open is true if Buzz admits non-members to the community.
+	open bool
 	// keys have signed Buzz's state, the current one first.
 	keys []nostr.PubKey
 
@@ -92,7 +95,7 @@ func (c *Import) Run(ctx context.Context, env command.Env) (err error) {
 	if err := im.inspect(ctx); err != nil {
 		return err
 	}
-	return c.OpenOrCreate(ctx, env, im.state.owner, c.Buzz.Open, func(to *importer.Destination) error {
+	return c.OpenOrCreate(ctx, env, im.state.owner, im.open, func(to *importer.Destination) error {
 		im.to = to
 		return im.run(ctx)
 	})
@@ -118,20 +121,26 @@ func (im *copier) inspect(ctx context.Context) error {
 		}
 		break
 	}
-	return im.readState(ctx)
+	if err := im.readState(ctx); err != nil {
+		return err
+	}
+	return im.checkWaivers()
 }
 
 func (im *copier) findCommunity(ctx context.Context) error {
 	host := cmp.Or(im.Buzz.SourceHost, im.Host)
-	var archived, needsProvider bool
-	provider := im.schema.or("communities.requires_nip_fi", "false")
+	var archived, needsProvider, membersOnly bool
+	provider := im.schema.or("communities.requires_nip_fi", "false") + " OR " +
+		im.schema.or("communities.nip_fi_allowlist_enabled", "false")
 	if im.schema.has("community_nip_fi_issuers") {
 		provider += ` OR EXISTS (SELECT FROM community_nip_fi_issuers i WHERE i.community_id = communities.id)`
 	}
 	err := im.tx.QueryRow(ctx, `
-SELECT id::text, coalesce(icon, ''), archived_at IS NOT NULL, `+provider+` FROM communities
-WHERE lower(host) = lower($1) AND deletion_state = 'active'`, host).
-		Scan(&im.id, &im.state.icon, &archived, &needsProvider)
+SELECT id::text, coalesce(icon, ''), archived_at IS NOT NULL, `+provider+`,
+    `+im.schema.or("communities.require_relay_membership", "false")+`
+FROM communities WHERE lower(host) = lower($1) AND deletion_state = 'active'`, host).
+		Scan(&im.id, &im.state.icon, &archived, &needsProvider, &membersOnly)
+	im.open = im.Buzz.Open && !membersOnly
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return command.Usagef("found no community %s in Buzz; set --buzz.host to its host there, with any port", host)
@@ -139,12 +148,12 @@ WHERE lower(host) = lower($1) AND deletion_state = 'active'`, host).
 		return fmt.Errorf("find the community in Buzz: %w", err)
 	case archived && !im.WidenAccess:
 		return command.Usagef("%s is archived in Buzz, so nobody can read it; unarchive it or pass --widen-access", host)
-	case needsProvider && im.Buzz.Open:
-		return command.Usagef("%s requires a token from an identity provider in Buzz, and --buzz.open would admit any "+
+	case needsProvider && im.open:
+		return command.Usagef("%s has an identity provider or an allowlist in Buzz, and --buzz.open would admit any "+
 			"key; add the people to Buzz's members, and omit that flag", host)
 	case needsProvider && !im.WidenAccess:
-		return command.Usagef("%s requires a token from an identity provider in Buzz, and here a member's key would be "+
-			"enough; remove the members whom the provider refuses, and pass --widen-access", host)
+		return command.Usagef("%s has an identity provider or an allowlist in Buzz, and here a member's key would be "+
+			"enough; remove the members whom that refuses, and pass --widen-access", host)
 	}
 	// Buzz accepts these kinds from no client.
 	var key []byte
@@ -186,7 +195,7 @@ func (im *copier) run(ctx context.Context) (err error) {
 		im.to.Report.Skip(s.itemType, s.id, s.reason)
 	}
 	for _, step := range []func(context.Context) error{
-		im.revoke, im.eraseDeleted, im.grant, im.copyFiles, im.copyEvents, im.copyWorkflows, im.copyRepositories,
+		im.revoke, im.eraseDeleted, im.grant, im.copyFiles, im.copyEvents, im.applyEvents, im.copyRepositories,
 	} {
 		if err := step(ctx); err != nil {
 			return fmt.Errorf("%w; repeat the command to resume", err)
@@ -201,10 +210,10 @@ var reportOrder = []string{"members", "channels", "channel members", "events", "
 // checkReaders fails if the community admits keys that Buzz does not. It checks the existing members
 // only until a run has imported one, because people may be invited afterward.
 func (im *copier) checkReaders(ctx context.Context) error {
-	if im.WidenAccess || im.Buzz.Open && im.to.Access != "public" {
+	if im.WidenAccess || im.open && im.to.Access != "public" {
 		return nil
 	}
-	if im.to.Access == "open" {
+	if im.to.Access == "open" && !im.Buzz.Open {
 		return command.Usagef("%s is open, so anybody could read Buzz's open channels; pass --buzz.open if Buzz admits "+
 			"non-members too, or else restrict it with \"apiary community set\" or pass --widen-access", im.Host)
 	}
@@ -227,7 +236,7 @@ func (im *copier) checkReaders(ctx context.Context) error {
 func (im *copier) revoke(ctx context.Context) error {
 	// Memberships go first, so that no removal makes the relay appoint a channel's successor.
 	if err := im.records.remove(ctx, im.state.records, channelRecord, channelMemberRecord, memberRecord,
-		inviteRecord, repositoryRecord); err != nil {
+		inviteRecord, repositoryRecord, scheduledRecord); err != nil {
 		return err
 	}
 	return im.records.put(ctx, im.state.records, agentRecord, banRecord, timeoutRecord)
@@ -235,19 +244,20 @@ func (im *copier) revoke(ctx context.Context) error {
 
 func (im *copier) grant(ctx context.Context) error {
 	if err := im.records.remove(ctx, im.state.records, banRecord, timeoutRecord, hiddenRecord, archivedRecord,
-		iconRecord); err != nil {
+		iconRecord, defaultRecord); err != nil {
 		return err
 	}
 	// A channel that has turned private does so before new members join the community.
 	return im.records.put(ctx, im.state.records, channelRecord, memberRecord, channelMemberRecord, inviteRecord,
-		hiddenRecord, archivedRecord, iconRecord)
+		hiddenRecord, archivedRecord, iconRecord, defaultRecord)
 }
 
-func (im *copier) copyWorkflows(ctx context.Context) error {
-	if err := im.records.remove(ctx, im.state.records, workflowRecord); err != nil {
+// applyEvents applies the records that need a stored event.
+func (im *copier) applyEvents(ctx context.Context) error {
+	if err := im.records.remove(ctx, im.state.records, workflowRecord, pinRecord); err != nil {
 		return err
 	}
-	return im.records.put(ctx, im.state.records, workflowRecord)
+	return im.records.put(ctx, im.state.records, workflowRecord, pinRecord, scheduledRecord)
 }
 
 // advise tells the operator what is left to do.
@@ -265,8 +275,16 @@ func (im *copier) advise() {
 		report.Notef("Some workflows call webhooks, which a moderator must allow for the community.")
 	}
 	if !im.Final {
-		report.Notef("After stopping Buzz, repeat the command with --final. Scheduled workflows paused until then: %d.",
-			im.state.paused)
+		report.Notef("After stopping Buzz, repeat the command with --final. Scheduled workflows and messages that wait "+
+			"until then: %d.", im.state.paused)
+	}
+	if im.Buzz.Open && !im.open {
+		report.Notef("Buzz admits only members to this community, so --buzz.open does not apply to it.")
+	}
+	for _, w := range waivers {
+		if names := im.state.unenforced[w]; len(names) > 0 {
+			report.Notef("Waived %s: %s.", w.name, w.describe(names))
+		}
 	}
 	for _, note := range slices.Sorted(maps.Keys(im.state.narrowed)) {
 		report.Notef("%s: %s.", note, strings.Join(im.state.narrowed[note], ", "))
@@ -276,8 +294,8 @@ func (im *copier) advise() {
 			"run imported stays if Buzz has purged it since; import into a new community to be rid of it.", n)
 	}
 	report.Notef("Not imported: the audit and moderation logs, closed reports, workflow runs, pending approvals, " +
-		"API tokens, join policy acceptances, and any artifacts, labels, default channels, server-side read positions " +
-		"and deletion requests that Buzz has not begun.")
+		"API tokens, join policy acceptances, and any artifacts, maintainer grants, Git grants, reviews and checks, " +
+		"server-side read positions, followed threads, and deletion requests that Buzz has not begun.")
 	if len(im.state.unknown) > 0 {
 		report.Notef("Left behind, because this release does not know them: %s.", strings.Join(im.state.unknown, ", "))
 	}

@@ -161,7 +161,7 @@ func (im *copier) writeEvents(ctx context.Context, w io.Writer) error {
 		return flush()
 	}
 	if err := im.eachEvent(ctx, "true", func(ev *nostr.Event, channel string) error {
-		if isRelayState(kind.Of(ev.Kind)) {
+		if isRelayState(kind.Of(ev.Kind)) || im.isHandled(ev) {
 			return nil
 		}
 		if reason := im.omits(ev, channel); reason != "" {
@@ -176,6 +176,14 @@ func (im *copier) writeEvents(ctx context.Context, w io.Writer) error {
 		return err
 	}
 	return errors.Join(flush(), out.Flush())
+}
+
+// isHandled reports whether the report covers ev under another type of item, or an earlier run has dealt with it.
+func (im *copier) isHandled(ev *nostr.Event) bool {
+	if r := im.state.scheduled[ev.ID]; r != nil {
+		return im.records.isCurrent(r) // the relay erases the instruction when it sends the message
+	}
+	return ev.Kind == nostr.KindGitState && slices.Contains(im.keys, ev.PubKey)
 }
 
 // omits returns the reason for not importing ev, which Buzz stores in channel, or "".
@@ -202,6 +210,10 @@ func (im *copier) omits(ev *nostr.Event, channel string) string {
 		return "Buzz keeps it in a channel, but here it would be readable outside"
 	case ev.Kind == nostr.KindWorkflow && !im.state.workflows[ev.ID]:
 		return "the workflow was deleted or skipped"
+	case ev.Kind == nostr.KindSendLater && im.state.scheduled[ev.ID] == nil:
+		return "the message is no longer scheduled, was skipped, or waits for --final"
+	case im.state.hidesRepository(ev):
+		return "here it would not have the readers of its repository"
 	case !slices.Contains(dependentKinds, ev.Kind):
 		return ""
 	}

@@ -41,6 +41,9 @@ const (
 	repositoryRecord    = importerv1.RecordType_RECORD_TYPE_REPOSITORY
 	refsRecord          = importerv1.RecordType_RECORD_TYPE_REFS
 	fileRecord          = importerv1.RecordType_RECORD_TYPE_FILE
+	pinRecord           = importerv1.RecordType_RECORD_TYPE_PIN
+	defaultRecord       = importerv1.RecordType_RECORD_TYPE_DEFAULT_CHANNEL
+	scheduledRecord     = importerv1.RecordType_RECORD_TYPE_SCHEDULED_MESSAGE
 )
 
 // typeNames are the report's names for the types of record.
@@ -48,7 +51,8 @@ var typeNames = map[importerv1.RecordType]string{
 	agentRecord: "agents", banRecord: "bans", timeoutRecord: "timeouts", memberRecord: "members",
 	channelRecord: "channels", channelMemberRecord: "channel members", hiddenRecord: "hidden DMs",
 	inviteRecord: "invites", archivedRecord: "archived identities", iconRecord: "icons", workflowRecord: "workflows",
-	repositoryRecord: "repositories", refsRecord: "repository contents", fileRecord: "files",
+	repositoryRecord: "repositories", refsRecord: "repository contents", fileRecord: "files", pinRecord: "pins",
+	defaultRecord: "default channels", scheduledRecord: "scheduled messages",
 }
 
 // recordKey identifies a record.

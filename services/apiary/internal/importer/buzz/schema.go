@@ -25,9 +25,10 @@ import (
 // Buzz's code or configuration.
 var accessTables = map[string]string{
 	"communities": `id host signing_key icon created_at archived_at deletion_state deletion_fence_generation
-		deleted_at requires_nip_fi policy_generation artifact_policy_modified_at`,
+		deleted_at requires_nip_fi policy_generation artifact_policy_modified_at require_relay_membership
+		nip_fi_allowlist_enabled`,
 	"community_nip_fi_issuers": `community_id issuer created_at access_generation`,
-	"relay_members":            `community_id pubkey role added_by created_at updated_at auto_join_pending`,
+	"relay_members":            `community_id pubkey role added_by created_at updated_at auto_join_pending grants`,
 	"relay_invites": `community_id id token_hash role max_uses use_count expires_at created_by created_at
 		revoked_at legacy_admission`,
 	"community_bans": `community_id pubkey banned ban_expires_at ban_reason muted_until mute_reason actor_pubkey
@@ -38,44 +39,53 @@ var accessTables = map[string]string{
 	"archived_identities":  `community_id pubkey consent_path actor reason replaced_by request_event_id archived_at`,
 	"channels": `community_id id name channel_type visibility description canvas created_by created_at updated_at
 		archived_at deleted_at nip29_group_id topic_required max_members topic topic_set_by topic_set_at purpose
-		purpose_set_by purpose_set_at participant_hash ttl_seconds ttl_deadline labels join_role unlisted auto_join`,
+		purpose_set_by purpose_set_at participant_hash ttl_seconds ttl_deadline labels join_role unlisted auto_join
+		admin_adds mentionable handle unarchived_at artifact_access_modified_at artifact_listed_access_lost_at
+		artifact_open_access_lost_at artifact_member_access_lost_at`,
 	"channel_members": `community_id channel_id pubkey role joined_at invited_by removed_at removed_by hidden_at
-		sync_modified_at auto_join_token auto_join_version`,
+		sync_modified_at auto_join_token auto_join_version unhidden_at member_since`,
 	"events": `community_id id pubkey created_at kind tags content search_tsv sig received_at channel_id deleted_at
 		d_tag not_before delivered_at`,
 	"workflows": `community_id id name owner_pubkey channel_id definition definition_hash status enabled created_at
 		updated_at`,
-	"git_repo_names":     `community_id repo_id owner_pubkey created_at`,
+	"git_repo_names":     `community_id repo_id owner_pubkey created_at authority_version channel_id manifest`,
 	"media_uploaders":    `community_id sha256 pubkey`,
 	"media_publications": `community_id sha256`,
+	"scheduled_sends": `community_id author schedule_id generation state reason not_before claimed_until instruction_id
+		instruction_created_at instruction_stored channel_id issuer iat_secs iat_nanos admitted_at_secs admitted_at_nanos
+		owner owner_provenance virtual_grant_generation ended_at status_id status_created_at`,
 }
 
 // knownValues holds the values whose meaning is known, for the columns that have a fixed set.
 var knownValues = map[string]string{
 	"relay_members.role":    "owner admin member",
 	"relay_invites.role":    "member",
-	"channels.channel_type": "stream forum dm workflow system",
+	"channels.channel_type": "stream forum dm workflow system group",
 	"channels.visibility":   "open private",
 	"channels.join_role":    "member guest",
-	"channel_members.role":  "owner admin member guest bot",
+	"channel_members.role":  "owner admin member guest bot writer",
 }
 
 // otherTables restrict nothing beyond what accessTables show. They hold logs, queues, derived data, grants that
-// do not carry over, and the progress of bans and deletions. The guide covers pubkey_allowlist.
-var otherTables = strings.Fields(`_operator_global_tables _sqlx_migrations api_tokens artifact_heads
-	artifact_revisions artifact_sync_pending audit_log community_auth_upgrades community_deletion_approvals
-	community_deletion_checkpoints community_deletion_executor_heartbeats community_deletion_manifest_keys
-	community_deletion_requests community_serving_write_leases delivery_log entity_deletion_approvals
-	entity_deletion_executor_heartbeats entity_deletion_media_files entity_deletion_requests
-	entity_deletion_stage_history event_mentions join_policy_acceptances moderation_actions moderation_reports
-	nip_fi_profile_heads operator_listener_outbox operator_listener_pubkeys operator_listener_threads
-	parameterized_event_watermarks
-	personal_read_accounts personal_read_frontiers product_feedback pubkey_allowlist push_gateway_challenges
-	push_gateway_delegations push_gateway_delivery_auth_replays push_gateway_delivery_request_replays
-	push_gateway_endpoint_quotas push_gateway_installations push_leases push_match_queue push_wake_outbox
-	rate_limit_violations reactions relay_admin_actions relay_admin_outbox relay_operator_audit relay_operators
-	replica_heartbeat scheduled_workflow_fires storage_accounting_snapshots storage_taxonomy_sweeps
-	storage_usage_history subscriptions thread_metadata workflow_approvals workflow_runs`)
+// do not carry over, and the progress of bans and deletions. The guide covers pubkey_allowlist. The tables of NIP-FI
+// matter only in a community that findCommunity refuses, and audit_log also holds the rules that readGitRules reads.
+var otherTables = strings.Fields(`
+	_operator_global_tables _sqlx_migrations agent_grant_admissions api_tokens artifact_heads artifact_revisions
+	artifact_sync_pending audit_log backfill_audit backfills channel_heads channel_import_event_map
+	channel_import_jobs community_auth_upgrades community_deletion_approvals community_deletion_checkpoints
+	community_deletion_executor_heartbeats community_deletion_manifest_keys community_deletion_requests
+	community_serving_write_leases delivery_log entity_deletion_approvals entity_deletion_executor_heartbeats
+	entity_deletion_media_files entity_deletion_requests entity_deletion_stage_history event_mentions git_grants
+	join_policy_acceptances media_backfill_requests moderation_actions moderation_reports nip_fi_command_replays
+	nip_fi_disconnects nip_fi_profile_heads nip_fi_virtual_grants nip_fi_virtual_replays operator_listener_outbox
+	operator_listener_pubkeys operator_listener_threads outbox parameterized_event_watermarks personal_read_accounts
+	personal_read_frontiers product_feedback pubkey_allowlist push_gateway_challenges push_gateway_delegations
+	push_gateway_delivery_auth_replays push_gateway_delivery_request_replays push_gateway_endpoint_quotas
+	push_gateway_installations push_leases push_match_queue push_wake_outbox rate_limit_violations reactions
+	relay_admin_actions relay_admin_outbox relay_operator_audit relay_operators replica_heartbeat
+	scheduled_workflow_fires search_backfill search_index_generations search_outbox storage_accounting_snapshots
+	storage_taxonomy_sweeps storage_usage_history subscriptions thread_heads thread_metadata user_mentions
+	user_mentions_activation workflow_approvals workflow_runs`)
 
 // reference matches the name or type of a column by which a row can refer to a community, a channel, a user,
 // an event or a file. A table without one cannot single any of them out.

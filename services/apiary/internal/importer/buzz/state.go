@@ -6,11 +6,13 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strings"
+	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/workflow"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
 // state is what Buzz keeps outside its events. Its tables are the authority: the lists that Buzz signs
@@ -30,12 +32,23 @@ type state struct {
 	// workflows holds the IDs of the events that define a workflow.
 	workflows map[nostr.ID]bool
 
-	// narrowed holds the names of the channels that are stricter here, by the note that explains how.
+	// repositories holds the repositories by their reserved names.
+	repositories map[string]*repository
+	// seats holds the roles of the imported channel members.
+	seats map[seat]string
+	// adminAdds holds the quoted names of the imported channels with that setting, by their IDs.
+	adminAdds map[string]string
+	// scheduled holds the record of each scheduled message that this run imports, by the ID of its instruction.
+	scheduled map[nostr.ID]*record
+
+	// narrowed holds the names of the items that are stricter here, by the note that explains how.
 	narrowed map[string][]string
+	// unenforced holds the names of the items that have a restriction with no stricter equivalent here.
+	unenforced map[waiver][]string
 	// unknown holds the tables, columns and values that are left behind.
 	unknown []string
 
-	paused        int // scheduled workflows that wait for the final run
+	paused        int // scheduled workflows and messages that wait for the final run
 	callsWebhooks bool
 }
 
@@ -47,6 +60,8 @@ func (s *state) add(r *record) { s.records = append(s.records, seal(r)) }
 func (s *state) skip(itemType, id, reason string) {
 	s.skipped = append(s.skipped, skipped{itemType, id, reason})
 }
+
+func (s *state) narrow(note, name string) { s.narrowed[note] = append(s.narrowed[note], name) }
 
 func (s *state) isBanned(key nostr.PubKey) bool { return s.banned[key] || s.banned[s.agentOwners[key]] }
 
@@ -67,6 +82,11 @@ func (im *copier) readState(ctx context.Context) error {
 	s.banned = map[nostr.PubKey]bool{}
 	s.erased = map[nostr.PubKey]bool{}
 	s.narrowed = map[string][]string{}
+	s.unenforced = map[waiver][]string{}
+	s.repositories = map[string]*repository{}
+	s.adminAdds = map[string]string{}
+	s.seats = map[seat]string{}
+	s.scheduled = map[nostr.ID]*record{}
 	s.agentOwners = map[nostr.PubKey]nostr.PubKey{}
 	s.channels = map[string]string{}
 	s.workflows = map[nostr.ID]bool{}
@@ -75,7 +95,7 @@ func (im *copier) readState(ctx context.Context) error {
 	}
 	for _, read := range []func(context.Context) error{
 		im.readAgents, im.readErased, im.readSanctions, im.readMembers, im.readChannels, im.readInvites,
-		im.readArchived, im.readWorkflows, im.readRepositories,
+		im.readArchived, im.readWorkflows, im.readPins, im.readScheduled, im.readRepositories, im.readGitRules,
 	} {
 		if err := read(ctx); err != nil {
 			return err
@@ -129,7 +149,7 @@ WHERE scope_community_id = $1 OR scope_community_id IS NULL AND `+im.concerns()+
 // concerns returns an SQL condition on f, a fence for all of Buzz's communities. It is true if the key could
 // get into this one. The others belong to other teams, whose keys this community's moderators must not see.
 func (im *copier) concerns() string {
-	if im.Buzz.Open {
+	if im.open {
 		return "true"
 	}
 	return `(EXISTS (SELECT FROM relay_members WHERE community_id = $1 AND pubkey = f.pubkey)
@@ -193,13 +213,14 @@ func (im *copier) readInvites(ctx context.Context) error {
 	// Buzz suspends an invite while its creator is timed out. If the invite predates revocation times, any past
 	// sanction revokes it.
 	return im.each(ctx, "invites", `
-SELECT token_hash, created_by, floor(extract(epoch FROM expires_at))::bigint, use_count, coalesce(max_uses, 0),
-    `+im.schema.or("relay_invites.revoked_at", "NULL")+` IS NOT NULL,
+SELECT token_hash, created_by, coalesce(floor(extract(epoch FROM expires_at)), 0)::bigint, use_count,
+    coalesce(max_uses, 0), `+im.schema.or("relay_invites.revoked_at", "NULL")+` IS NOT NULL,
     EXISTS (SELECT FROM community_bans b WHERE b.community_id = $1
         AND (b.muted_until > now() OR `+im.schema.or("relay_invites.legacy_admission", "false")+`)
         AND (encode(b.pubkey, 'hex') = created_by OR b.pubkey IN (
             SELECT agent_owner_pubkey FROM users u WHERE u.community_id = $1 AND encode(u.pubkey, 'hex') = created_by)))
-FROM relay_invites WHERE community_id = $1 AND expires_at > now() AND (max_uses IS NULL OR use_count < max_uses)`,
+FROM relay_invites
+WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now()) AND (max_uses IS NULL OR use_count < max_uses)`,
 		[]any{&hash, &creator, &expiresAt, &uses, &maxUses, &revoked, &sanctioned}, func() error {
 			key, _ := nostr.ParsePubKey(creator) // the zero key has no role
 			reason := ""
@@ -215,10 +236,15 @@ FROM relay_invites WHERE community_id = $1 AND expires_at > now() AND (max_uses 
 				im.state.skip("invites", hex.EncodeToString(hash), reason)
 				return nil
 			}
-			im.state.add(&record{
+			r := &record{
 				Type: inviteRecord, Id: hex.EncodeToString(hash), User: keyBytes(key), ExpiresAt: expiresAt,
 				Uses: uses, MaxUses: maxUses,
-			})
+			}
+			im.state.add(r)
+			if expiresAt == 0 { // the date is not part of the digest, so a later run does not move it
+				r.ExpiresAt = time.Now().Add(api.MaxInviteTTL).Unix()
+				im.state.narrow("Invites without an end expire 30 days after their first import", r.GetId()[:8])
+			}
 			return nil
 		})
 }
@@ -285,30 +311,31 @@ FROM workflows WHERE community_id = $1`, []any{&id, hexKey{&w.owner}, &w.channel
 	return err
 }
 
-// readRepositories finds the announcements by the owners of the reserved names.
-func (im *copier) readRepositories(ctx context.Context) error {
-	s := &im.state
-	owners := map[string]nostr.PubKey{}
-	var name string
-	var owner nostr.PubKey
-	if err := im.each(ctx, "repositories", `SELECT repo_id, owner_pubkey FROM git_repo_names WHERE community_id = $1`,
-		[]any{&name, hexKey{&owner}}, func() error {
-			owners[name] = owner
-			return nil
-		}); err != nil {
-		return err
+// readScheduled finds the messages that Buzz has yet to send. They wait for the final run, because their authors can
+// still cancel them in Buzz.
+func (im *copier) readScheduled(ctx context.Context) error {
+	if !im.schema.has("scheduled_sends") {
+		return nil
 	}
-	newestFirst := fmt.Sprintf("kind = %d ORDER BY created_at DESC, id", nostr.KindGitRepository)
-	err := im.eachEvent(ctx, newestFirst, func(ev *nostr.Event, _ string) error {
-		name := ev.DTag()
-		if h, _ := ev.Tags.First(kind.RepositoryChannelTag); owners[name] == ev.PubKey && s.imports(h) {
-			delete(owners, name)
-			s.add(&record{Type: repositoryRecord, Id: name, User: ev.PubKey[:], Events: [][]byte{ev.AppendJSON(nil)}})
+	s := &im.state
+	pending := fmt.Sprintf(`kind = %d
+    AND id IN (SELECT instruction_id FROM scheduled_sends WHERE community_id = $1 AND state = 'pending')`,
+		nostr.KindSendLater)
+	return im.eachEvent(ctx, pending, func(ev *nostr.Event, _ string) error {
+		var h string
+		if message, err := wire.DecodeEvent([]byte(ev.Content), wire.Limits{}); err == nil {
+			h, _ = message.Channel()
+		}
+		switch {
+		case !s.imports(h), !s.admits(ev.PubKey, im.open):
+			s.skip(typeNames[scheduledRecord], ev.ID.String(), "its channel is not imported, or its author has no access")
+		case !im.Final:
+			s.paused++
+		default:
+			r := &record{Type: scheduledRecord, Channel: h, Id: ev.ID.String(), Events: [][]byte{ev.AppendJSON(nil)}}
+			s.scheduled[ev.ID] = r
+			s.add(r)
 		}
 		return nil
 	})
-	for name := range owners {
-		s.skip("repositories", name, "it was deleted or has no imported channel, so nobody can fetch it")
-	}
-	return err
 }

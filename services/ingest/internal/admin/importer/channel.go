@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/workflows"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/later"
 )
 
 type channelArgs struct {
@@ -149,6 +150,34 @@ func applyHidden(ctx context.Context, c *change) error {
 		return err
 	}
 	return channel.ImportHidden(ctx, c.tx, c.GetChannel(), c.key, !c.removed())
+}
+
+func applyPin(ctx context.Context, c *change) error {
+	_, err := c.channel(ctx, c.GetChannel())
+	if c.removed() && errors.As(err, new(rejection)) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return channel.ImportPin(ctx, c.tx, c.GetChannel(), nostr.ID(c.key), !c.removed())
+}
+
+// applyScheduled cancels a message by erasing its instruction. A message that its author has changed here has another
+// instruction, and stays.
+func applyScheduled(ctx context.Context, c *change) error {
+	if c.removed() {
+		_, err := erase(ctx, c.tx, c.from, c.key[:])
+		return err
+	}
+	ev, err := c.storedEvent(ctx)
+	if err != nil {
+		return err
+	}
+	ch, err := c.channel(ctx, c.GetChannel())
+	if err != nil {
+		return err
+	}
+	return later.Import(ctx, c.tx, ev, ch.id)
 }
 
 // applyWorkflow ignores a removal, because a workflow ends with its event.

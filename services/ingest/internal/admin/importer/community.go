@@ -14,11 +14,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/audit"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/keytransfer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/admin/settings"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/chat/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/txn"
@@ -52,6 +54,9 @@ var handlers = map[importerv1.RecordType]handler{
 	importerv1.RecordType_RECORD_TYPE_REPOSITORY:        {apply: applyRepository},
 	importerv1.RecordType_RECORD_TYPE_REFS:              {silent: true},
 	importerv1.RecordType_RECORD_TYPE_FILE:              {silent: true},
+	importerv1.RecordType_RECORD_TYPE_PIN:               {apply: applyPin, keyed: true},
+	importerv1.RecordType_RECORD_TYPE_DEFAULT_CHANNEL:   {apply: applyDefault},
+	importerv1.RecordType_RECORD_TYPE_SCHEDULED_MESSAGE: {apply: applyScheduled, keyed: true},
 }
 
 const (
@@ -205,6 +210,30 @@ func applyIcon(ctx context.Context, c *change) error {
 	if err := change.Validate(); err != nil {
 		return &txn.RejectedError{Verdict: policy.Invalid("the icon is not a valid URL or is too large")}
 	}
+	return c.changeSettings(ctx, change)
+}
+
+// applyDefault keeps the default channels that were chosen here.
+func applyDefault(ctx context.Context, c *change) error {
+	h := c.GetChannel()
+	if _, err := c.channel(ctx, h); c.removed() && errors.As(err, new(rejection)) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	ids, err := channel.DefaultsWith(ctx, c.tx, h, !c.removed())
+	if err != nil {
+		return err
+	}
+	return c.changeSettings(ctx, api.Settings{DefaultChannels: &ids})
+}
+
+// changeSettings rejects the record if the operator could not make the change either.
+func (c *change) changeSettings(ctx context.Context, change api.Settings) error {
+	err := settings.Apply(ctx, c.tx, api.Operator, change)
+	if refusal, ok := errors.AsType[*fault.Error](err); ok {
+		return rejection(refusal.Message)
+	}
 	c.tx.Audit(audit.CommunityUpdated, settings.Object(change))
-	return settings.Apply(ctx, c.tx, api.Operator, change)
+	return err
 }

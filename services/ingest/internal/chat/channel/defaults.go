@@ -85,28 +85,37 @@ func planDefaults(ctx context.Context, tx *txn.Tx, ch *Channel) (ids []string, v
 		}
 		return nil, v, err
 	}
-	before, err := sqlDefaults(tx.Community).One(ctx, tx.Conn)
-	if err != nil {
-		return nil, v, fmt.Errorf("read default channels: %w", err)
-	}
-	ids = []string{}
-	for _, h := range before {
-		other, err := Read(ctx, tx.Reader, h)
-		if err != nil {
-			return nil, v, err
-		}
-		if h == ch.H && ch.Default || h != ch.H && other.canBeDefault() {
-			ids = append(ids, h)
-		}
-	}
-	if ch.Default && !slices.Contains(ids, ch.H) {
-		ids = append(ids, ch.H)
+	if ids, err = DefaultsWith(ctx, tx, ch.H, ch.Default); err != nil {
+		return nil, v, err
 	}
 	if len(ids) > api.MaxDefaultChannels {
 		return nil, policy.Invalid(fmt.Sprintf("a community can have at most %d default channels", api.MaxDefaultChannels)).
 			WithCode(errcode.LimitReached), nil
 	}
 	return ids, v, nil
+}
+
+// DefaultsWith returns the setting with or without channel h. It drops the other channels that can no longer be
+// default channels.
+func DefaultsWith(ctx context.Context, tx *txn.Tx, h string, wanted bool) ([]string, error) {
+	before, err := sqlDefaults(tx.Community).One(ctx, tx.Conn)
+	if err != nil {
+		return nil, fmt.Errorf("read default channels: %w", err)
+	}
+	ids := []string{}
+	for _, id := range before {
+		other, err := Read(ctx, tx.Reader, id)
+		if err != nil {
+			return nil, err
+		}
+		if id == h && wanted || id != h && other.canBeDefault() {
+			ids = append(ids, id)
+		}
+	}
+	if wanted && !slices.Contains(ids, h) {
+		ids = append(ids, h)
+	}
+	return ids, nil
 }
 
 // JoinDefaults adds a new member of the community to its default channels, except those that have since been

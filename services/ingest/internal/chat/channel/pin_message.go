@@ -72,33 +72,62 @@ func authorizePin(ch *Channel) policy.Verdict {
 	return ch.CheckPoster()
 }
 
-// pinMessage puts a message first, and drops the pins whose events are gone.
 func pinMessage(ctx context.Context, tx *txn.Tx, ch *Channel, id nostr.ID) (policy.Verdict, error) {
 	if ch.Archived {
 		return policy.ChannelArchived, nil
 	}
+	added, v, err := addPin(ctx, tx, ch, id)
+	if added {
+		EmitNotice(tx, ch, pinNotice{Type: "message_pinned", Actor: tx.Actor, Target: id, Command: tx.Event.ID})
+	}
+	return v, err
+}
+
+// addPin puts a message first unless it is pinned already, and drops the pins whose events are gone.
+func addPin(ctx context.Context, tx *txn.Tx, ch *Channel, id nostr.ID) (added bool, v policy.Verdict, err error) {
 	current, err := currentPins(ctx, tx, ch)
 	if err != nil {
-		return policy.Verdict{}, err
+		return false, v, err
 	}
-	added := nostr.Tag{"e", id.String()}
-	pins := append(Pins{added}, current...)
+	first := nostr.Tag{"e", id.String()}
+	pins := append(Pins{first}, current...)
 	found, err := pins.lookUp(ctx, tx, ch)
 	if err != nil {
-		return policy.Verdict{}, err
+		return false, v, err
 	}
 	pins = slices.DeleteFunc(pins, func(pin nostr.Tag) bool { return pin.Key() == "e" && found[pin.Value()].Kind == nil })
 	switch k := found[id.String()].Kind; {
 	case k == nil, !kind.IsMessage(*k):
-		return notPinnable, nil
-	case current.has(added):
-		return policy.Verdict{}, nil
+		return false, notPinnable, nil
+	case current.has(first):
+		return false, v, nil
 	case len(pins) > MaxPins:
-		return pinsFull, nil
+		return false, pinsFull, nil
 	}
 	pins.emit(tx, ch.H)
-	EmitNotice(tx, ch, pinNotice{Type: "message_pinned", Actor: tx.Actor, Target: id, Command: tx.Event.ID})
-	return policy.Verdict{}, nil
+	return true, v, nil
+}
+
+// ImportPin pins or unpins a message of channel h, which must exist, without a notice. It returns a
+// *txn.RejectedError if the message is missing or the list is full.
+func ImportPin(ctx context.Context, tx *txn.Tx, h string, id nostr.ID, pinned bool) error {
+	ch, err := Load(ctx, tx, h, tx.Actor)
+	if err != nil {
+		return err
+	}
+	if !pinned {
+		tx.Audit(audit.EventUnpinned, audit.Event(id).In(h).With("cause", "import"))
+		_, err := unpinMessage(ctx, tx, ch, id)
+		return err
+	}
+	added, v, err := addPin(ctx, tx, ch, id)
+	if !v.Accepted() {
+		return &txn.RejectedError{Verdict: v}
+	}
+	if added {
+		tx.Audit(audit.EventPinned, audit.Event(id).In(h).With("cause", "import"))
+	}
+	return err
 }
 
 // unpinMessage also works in an archived channel, like other commands that only remove something.

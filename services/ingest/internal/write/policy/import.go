@@ -24,8 +24,8 @@ type Import struct {
 	// PublicSource states that the source had no private channels. Only then is it safe to store a
 	// comment, reaction or deletion that has neither an h tag nor a target to inherit a channel from.
 	PublicSource bool
-	// Complete states that the source's bans and workflows are imported too. A ban then does not
-	// reject its target's history, and a workflow's definition is stored.
+	// Complete states that the source's bans, workflows and scheduled messages are imported too. A ban then
+	// does not reject its target's history, and the events that define the other two are stored.
 	Complete bool
 }
 
@@ -65,7 +65,7 @@ func (ve *ValidatedEvent) checkImportKind() Verdict {
 		return Invalid(fmt.Sprintf("kind %d is never stored", ve.Event.Kind))
 	case rules.Sender == kind.Relay && !bySource:
 		return Restricted("relay-only kind is not signed by a source key")
-	case ve.Event.Kind == nostr.KindWorkflow && ve.Import.Complete:
+	case ve.Import.Complete && (ve.Event.Kind == nostr.KindWorkflow || ve.Event.Kind == nostr.KindSendLater):
 	case addressed && (rules.Sender == kind.Relay || rules.Sender == kind.Command):
 		return Restricted(fmt.Sprintf("kind %d describes state that an import cannot restore", ve.Event.Kind))
 	case rules.Sender == kind.Command && len(ve.Import.SourceKeys) == 0:

@@ -177,6 +177,8 @@ func (ve *ValidatedEvent) requires(s Subject, st *State) bool {
 		return false
 	case ve.Import != nil && !ve.Import.Complete: // an export does not say which channel an event has inherited
 		return !ve.Import.PublicSource
+	case ve.Import != nil && kind.IsGit(ve.Event.Kind) && !s.quoted: // the repository may be private, or arrive later
+		return true
 	case ve.Import == nil && st.Communities[ve.Community].Closed:
 		return true
 	}
