@@ -265,7 +265,13 @@ type DeletionRequest struct {
 	Owner string `json:"owner_pubkey"`
 	// RequestID is an idempotency key of 1 to 128 bytes.
 	RequestID string `json:"request_id"`
+	// Acknowledgement is optional. Buzz requires it, and knows only version 1, which accepts that the deletion is
+	// permanent.
+	Acknowledgement int `json:"acknowledgement_version,omitempty"`
 }
+
+// DeletionAcknowledgement is the only version of DeletionRequest.Acknowledgement.
+const DeletionAcknowledgement = 1
 
 // Deletion is the progress of a deletion.
 type Deletion struct {
@@ -274,6 +280,8 @@ type Deletion struct {
 	RequestID   string `json:"request_id"`
 	// Stage is requested, purging or deleted.
 	Stage string `json:"stage"`
+	// Status is Buzz's name for Stage, and has the same value.
+	Status string `json:"status"`
 	// RequestedAt is in Unix seconds.
 	RequestedAt int64 `json:"requested_at"`
 	// Removed is the number of rows purged so far.

@@ -55,8 +55,9 @@ func execute(ctx context.Context, args []string, std streams) (exitCode int) {
 }
 
 type scenarioFlags struct {
-	Scenario string   `arg:"" help:"Path of the TOML scenario."`
-	Set      []string `sep:"none" placeholder:"KEY=VALUE" help:"Override a setting, in TOML syntax. Can be repeated."`
+	Scenario string            `arg:"" help:"Path of the TOML scenario."`
+	Set      []string          `sep:"none" placeholder:"KEY=VALUE" help:"Override a setting, in TOML syntax. Can be repeated."`
+	Defaults scenario.Defaults `default:"apiary" enum:"apiary,buzz" help:"Whose defaults apply to the keys that the scenario omits: ${enum}."`
 }
 
 func (f *scenarioFlags) parse() (*scenario.Scenario, error) {
@@ -64,7 +65,7 @@ func (f *scenarioFlags) parse() (*scenario.Scenario, error) {
 	if err != nil {
 		return nil, cli.Usage(err)
 	}
-	s, err := scenario.Parse(f.Scenario, text, f.Set...)
+	s, err := f.Defaults.Parse(f.Scenario, text, f.Set...)
 	if err != nil {
 		return nil, cli.Usage(err)
 	}

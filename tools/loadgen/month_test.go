@@ -21,7 +21,7 @@ import (
 // The rows bypass ingest, so only the relay's answers show that they are what it would have written.
 func TestPrepare_GivesPeopleAMonth(t *testing.T) {
 	ctx := t.Context()
-	s, err := (&scenarioFlags{"scenarios/announcement.toml", []string{
+	s, err := (&scenarioFlags{Scenario: "scenarios/announcement.toml", Set: []string{
 		"population = {humans = 4, channels_per_member = 3, tiers = []}", "shape.channels_per_community = 4",
 	}}).parse()
 	require.NoError(t, err)

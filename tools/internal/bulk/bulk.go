@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/jackc/pgx/v5"
 
@@ -75,7 +76,8 @@ func Open(ctx context.Context, conn *pgx.Conn, channel string) (*Writer, error) 
 	w := &Writer{conn: conn, rows: map[string][][]any{}}
 	var salt []byte
 	err := conn.QueryRow(ctx, `
-SELECT c.id, index_salt, seq, (SELECT json_object_agg(h, id) FROM ingest.channels WHERE community_id = c.id)
+SELECT c.id, index_salt, seq,
+    (SELECT coalesce(json_object_agg(h, id), '{}') FROM ingest.channels WHERE community_id = c.id)
 FROM ingest.communities c JOIN commitlog.heads ON community_id = id
 WHERE $1 = '' OR c.id IN (SELECT community_id FROM ingest.channels WHERE h = $1)`,
 		channel).Scan(&w.Community, &salt, &w.Seq, &w.ChannelIDs)
@@ -108,14 +110,6 @@ func (w *Writer) Flush(ctx context.Context) error {
 	return nil
 }
 
-// MentionKeys returns the index keys that a message has for its mentions in a channel. See commitlog.ChannelMask.
-func (w *Writer) MentionKeys(ev *nostr.Event, channel int64) (keys []int64) {
-	for tag := range ev.Tags.All("p") {
-		keys = append(keys, commitlog.IndexKey(w.salt, 'p', tag.Value())&^commitlog.ChannelMask|channel)
-	}
-	return keys
-}
-
 // Append adds ev to the log, as if it had arrived when it was created. channel is a surrogate key, or nil. tagKeys
 // holds any keys that ev has in addition to those of its tags.
 func (w *Writer) Append(ev *nostr.Event, channel any, inThread bool, tagKeys ...int64) {
@@ -136,14 +130,60 @@ func (w *Writer) Append(ev *nostr.Event, channel any, inThread bool, tagKeys ...
 		int(ev.Kind), len(raw), inThread, false, ev.ID[:], ev.PubKey[:], tagKeys, commitlog.Pack(raw))
 }
 
-// AddDocument adds the last event to the search index. words is in the format of search's package fulltext. edit
-// is the ID of the event's latest edit, or nil.
-func (w *Writer) AddDocument(ev *nostr.Event, channel int64, edit []byte, words string) {
-	w.Add("search.documents ord seq channel_id kind author edit_id words", commitlog.Ord(ev.CreatedAt, ev.ID), w.Seq,
-		channel, int(ev.Kind), int32(commitlog.AuthorKey(ev.PubKey)>>32), edit, words)
+// AddMessage appends a message. root is the ID of its thread's first message, or zero.
+func (w *Writer) AddMessage(ev *nostr.Event, channel int64, root nostr.ID) {
+	var mentions []int64
+	for tag := range ev.Tags.All("p") { // see commitlog.ChannelMask
+		mentions = append(mentions, commitlog.IndexKey(w.salt, 'p', tag.Value())&^commitlog.ChannelMask|channel)
+	}
+	w.Append(ev, channel, !root.IsZero(), mentions...)
+	if !root.IsZero() {
+		w.Add("ingest.replies id root_id parent_id depth broadcast pubkey created_at arrived_at seq",
+			ev.ID[:], root[:], root[:], 1, false, ev.PubKey[:], ev.CreatedAt, ev.CreatedAt, w.Seq)
+	}
 }
 
-// AddReaction records that ev reacts to an event.
-func (w *Writer) AddReaction(ev *nostr.Event, target nostr.ID) {
+// AddDocument adds the last event to the search index, as far as simulated text needs the rules of search's package
+// fulltext. edit is the event's latest edit, or nil.
+func (w *Writer) AddDocument(ev *nostr.Event, channel int64, edit *nostr.Event) {
+	text := ev.Content
+	var editID []byte
+	if edit != nil {
+		text = edit.Content
+		editID = edit.ID[:]
+	}
+	words := Words(text) + " "
+	if strings.Contains(text, "https://") {
+		words = " !has:link" + words
+	}
+	w.Add("search.documents ord seq channel_id kind author edit_id words", commitlog.Ord(ev.CreatedAt, ev.ID), w.Seq,
+		channel, int(ev.Kind), int32(commitlog.AuthorKey(ev.PubKey)>>32), editID, words)
+}
+
+// Words returns the words of text in lower case, with a space on both sides of each.
+func Words(text string) string {
+	separates := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	return " " + strings.Join(strings.FieldsFunc(strings.ToLower(text), separates), " ") + " "
+}
+
+// AddReaction appends a reaction to an event.
+func (w *Writer) AddReaction(ev *nostr.Event, channel int64, target nostr.ID) {
+	w.Append(ev, channel, false)
 	w.Add("ingest.reactions target_id pubkey emoji id", target[:], ev.PubKey[:], []byte(ev.Content), ev.ID[:])
+}
+
+// Thread is a message that can have replies.
+type Thread struct {
+	Root *nostr.Event
+	// Channel is a surrogate key, and Seq is the root's position.
+	Channel, Seq int64
+	Replies      int
+}
+
+// AddSummary writes the count of a thread's replies as of the time at, unless it has none.
+func (w *Writer) AddSummary(t Thread, at int64) {
+	if t.Replies > 0 {
+		w.Add("ingest.reply_counts id replies descendants summary_at channel_id arrived_at seq",
+			t.Root.ID[:], t.Replies, t.Replies, at, t.Channel, t.Root.CreatedAt, t.Seq)
+	}
 }

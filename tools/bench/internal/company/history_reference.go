@@ -5,11 +5,11 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/tools/bench/internal/corpus"
+	"github.com/apiary-relay/apiary/tools/internal/bulk"
 )
 
 // reference checks results against a sample of the corpus: the last 30 days, the last days before some people
@@ -48,13 +48,8 @@ func newReference(c *corpus.Corpus) *reference {
 
 func (r *reference) addDay(day int) {
 	for _, e := range r.Events(day) {
-		r.sample = append(r.sample, &message{*e, wordsOf(e.Text())})
+		r.sample = append(r.sample, &message{*e, bulk.Words(e.Text())})
 	}
-}
-
-func wordsOf(text string) string {
-	separates := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
-	return " " + strings.Join(strings.FieldsFunc(strings.ToLower(text), separates), " ") + " "
 }
 
 // has reports whether the message has a word or a phrase.
@@ -69,7 +64,7 @@ func (m *message) isMessage() bool {
 
 // convert returns an event of a result. text is the event's latest text.
 func (r *reference) convert(e api.Event, text string) *message {
-	m := &message{words: wordsOf(text)}
+	m := &message{words: bulk.Words(text)}
 	m.Event.Event = &nostr.Event{ID: e.ID, PubKey: e.PubKey, CreatedAt: e.CreatedAt, Kind: e.Kind, Content: e.Content}
 	for _, tag := range e.Tags {
 		m.Tags = append(m.Tags, tag)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -34,6 +33,19 @@ SELECT community_id, e.channel_id, max(r.created_at), max(e.seq), r.pubkey, r.ro
 FROM ingest.replies r JOIN ingest.events e USING (community_id, id) WHERE r.pubkey IN ('\x%[6]s', '\x%[7]s')
 GROUP BY community_id, e.channel_id, r.pubkey, r.root_id`
 )
+
+// sqlPlaceThreads gives the imported replies and threads the positions of live ones in arrival order. The
+// settings make Postgres look up each row by its key, although the new tables have no statistics.
+const sqlPlaceThreads = `
+SET enable_seqscan = off; SET jit = off;
+UPDATE ingest.replies r SET (arrived_at, seq) = (
+    SELECT ingest.arrival(e.created_at, e.committed_at, e.imported), e.seq
+    FROM ingest.events e WHERE e.community_id = r.community_id AND e.id = r.id);
+UPDATE ingest.reply_counts c SET (channel_id, arrived_at, seq) = (
+    SELECT e.channel_id, ingest.arrival(e.created_at, e.committed_at, e.imported), e.seq
+    FROM ingest.events e WHERE e.community_id = c.community_id AND e.id = c.id)
+WHERE c.descendants > 0;
+RESET enable_seqscan; RESET jit`
 
 // historyLoader writes the rows that ingest and search would write for a corpus.
 type historyLoader struct {
@@ -84,41 +96,33 @@ func (l *historyLoader) addDays(ctx context.Context, c *corpus.Corpus, first int
 }
 
 func (l *historyLoader) addDay(events []*corpus.Event) {
-	replies := map[*corpus.Event]int{}
+	threads := map[nostr.ID]*bulk.Thread{}
 	for _, e := range events {
-		m := message{Event: *e}
 		channel := l.ChannelIDs[e.Channel.ID]
-		l.Append(e.Event, channel, m.isReply(), l.MentionKeys(e.Event, channel)...)
-		if m.isMessage() {
-			l.addDocument(e, channel)
-		}
-		switch {
+		switch m := (message{Event: *e}); {
 		case e.Kind == nostr.KindReaction:
-			l.AddReaction(e.Event, e.Parent.ID)
-		case m.isReply():
-			l.Add("ingest.replies id root_id parent_id depth broadcast pubkey created_at",
-				e.ID[:], e.Parent.ID[:], e.Parent.ID[:], 1, false, e.PubKey[:], e.CreatedAt)
-			replies[e.Parent]++
+			l.AddReaction(e.Event, channel, e.Parent.ID)
+			continue
+		case !m.isMessage():
+			l.Append(e.Event, channel, false)
+			continue
+		case !m.isReply():
+			l.AddMessage(e.Event, channel, nostr.ID{})
+			threads[e.ID] = &bulk.Thread{Root: e.Event, Channel: channel, Seq: l.Seq}
+		case e.Parent.ID == l.longThread:
+			l.AddMessage(e.Event, channel, e.Parent.ID)
+			l.longReplies++
+		default:
+			l.AddMessage(e.Event, channel, e.Parent.ID)
+			threads[e.Parent.ID].Replies++
 		}
-	}
-	for root, n := range replies {
-		if root.ID == l.longThread {
-			l.longReplies += n
-		} else {
-			l.Add("ingest.reply_counts id replies descendants summary_at", root.ID[:], n, n, events[len(events)-1].CreatedAt)
+		var edit *nostr.Event
+		if e.Edit != nil {
+			edit = e.Edit.Event
 		}
+		l.AddDocument(e.Event, channel, edit)
 	}
-}
-
-// addDocument follows search's package fulltext, as far as the corpus needs it.
-func (l *historyLoader) addDocument(e *corpus.Event, channel int64) {
-	var edit []byte
-	if e.Edit != nil {
-		edit = e.Edit.ID[:]
+	for _, t := range threads {
+		l.AddSummary(*t, events[len(events)-1].CreatedAt)
 	}
-	words := wordsOf(e.Text()) + " "
-	if strings.Contains(e.Text(), "https://") {
-		words = " !has:link" + words
-	}
-	l.AddDocument(e.Event, channel, edit, words)
 }

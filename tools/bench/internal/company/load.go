@@ -21,8 +21,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/tools/bench/internal/corpus"
 	"github.com/apiary-relay/apiary/tools/internal/bulk"
+	"github.com/apiary-relay/apiary/tools/internal/sim/prose"
 )
 
 // A user's number is also their order of joining. The first users have fixed parts.
@@ -30,7 +30,7 @@ const (
 	owner = iota
 	// typical is in 20 channels and 5 conversations at every size, and last read them a day ago.
 	typical
-	// veteran is like typical, but writes 0.4% of all messages and is named in 0.2%.
+	// veteran is like typical, but writes 0.4% of all messages and is named in 0.2%, besides the replies to those.
 	veteran
 	// guest is in one small channel.
 	guest
@@ -111,19 +111,6 @@ UPDATE ingest.communities SET access = 'closed', members_due_at = now()`)
 	return err
 }
 
-// sqlPlaceThreads gives replies and threads their positions in arrival order, which the loaders leave out. The
-// settings make Postgres look up each row by its key, although the new tables have no statistics.
-const sqlPlaceThreads = `
-SET enable_seqscan = off; SET jit = off;
-UPDATE ingest.replies r SET (arrived_at, seq) = (
-    SELECT ingest.arrival(e.created_at, e.committed_at, e.imported), e.seq
-    FROM ingest.events e WHERE e.community_id = r.community_id AND e.id = r.id);
-UPDATE ingest.reply_counts c SET (channel_id, arrived_at, seq) = (
-    SELECT e.channel_id, ingest.arrival(e.created_at, e.committed_at, e.imported), e.seq
-    FROM ingest.events e WHERE e.community_id = c.community_id AND e.id = c.id)
-WHERE c.descendants > 0;
-RESET enable_seqscan; RESET jit`
-
 // sqlFinish leaves the profiles for search to index. Everybody was provisioned through SCIM, and the
 // group "staff" is linked to #everyone.
 const sqlFinish = `
@@ -144,7 +131,6 @@ INSERT INTO ingest.scim_members
 SELECT @community, 'staff', id FROM ingest.people JOIN ingest.group_members USING (pubkey);
 INSERT INTO ingest.group_channels SELECT community_id, 1, 'staff', created_by FROM ingest.channels WHERE id = 1;
 INSERT INTO ingest.group_grants SELECT community_id, 1, pubkey FROM ingest.group_members;
-` + sqlPlaceThreads + `;
 %[3]s;
 ALTER INDEX search.documents_segments ALTER COLUMN 1 SET STATISTICS 0;
 ANALYZE`
@@ -237,6 +223,7 @@ func (l *loader) addChannel(members []int, visibility, channelType string, parti
 	} else {
 		weight += l.weights[c-1]
 	}
+	l.ChannelIDs[channelID(c)] = int64(c + 1)
 	l.members = append(l.members, members)
 	l.weights = append(l.weights, weight)
 	l.Add("ingest.channels id h name visibility type participants created_by snapshot_due",
@@ -262,48 +249,28 @@ func (l *loader) memberOf(channel int) int {
 // addMessages makes 25% of the messages replies. 8% name someone, and 40% get a reaction.
 func (l *loader) addMessages(ctx context.Context) error {
 	ranks := rand.NewZipf(l.random, 1.1, 2, 50_000)
-	roots := make([][]nostr.ID, len(l.members))
-	replies := map[nostr.ID]int{}
+	history := bulk.NewHistory(l.Writer, l.random)
 	for i := range l.messages {
 		c, author, named := l.pickSpeakers()
 		words := make([]string, 6+l.random.IntN(24))
 		for j := range words {
-			words[j] = corpus.Word(int(ranks.Uint64()))
+			words[j] = prose.Word(int(ranks.Uint64()))
 		}
-		ev := &nostr.Event{
-			PubKey: l.keys[author], Kind: nostr.KindChat, Content: strings.Join(words, " "), Tags: nostr.Tags{inChannel(c)},
-			CreatedAt: l.now - days*day + int64(i)*days*day/int64(l.messages),
+		post := bulk.Post{
+			Channel: channelID(c), Author: unsigned(l.keys[author]), Text: strings.Join(words, " "),
+			At: l.now - days*day + int64(i)*days*day/int64(l.messages), Reply: l.random.IntN(4) == 0,
 		}
 		if named >= 0 {
-			ev.Tags = append(ev.Tags, nostr.Tag{"p", l.keys[named].String()})
+			post.Mentions = l.keys[named : named+1]
 		}
-		if n := len(roots[c]); n > 0 && l.random.IntN(4) == 0 {
-			root := roots[c][n-1-l.random.IntN(min(n, 2))]
-			ev.Tags = append(ev.Tags, nostr.Tag{"e", root.String(), "", "reply"})
-			l.store(ev, c+1, true)
-			l.Add("ingest.replies id root_id parent_id depth broadcast pubkey created_at",
-				ev.ID[:], root[:], root[:], 1, false, ev.PubKey[:], ev.CreatedAt)
-			replies[root]++
-		} else {
-			l.store(ev, c+1, false)
-			if l.random.IntN(12) == 0 {
-				roots[c] = append(roots[c], ev.ID)
-			}
-		}
-		l.AddDocument(ev, int64(c+1), nil, " "+ev.Content+"  ")
 		if l.random.IntN(10) < 4 {
-			l.addReaction(ev, c)
+			post.Reactor = unsigned(l.keys[l.memberOf(c)])
 		}
-		if i%50_000 == 0 {
-			if err := l.Flush(ctx); err != nil {
-				return err
-			}
+		if err := history.Post(ctx, post); err != nil {
+			return err
 		}
 	}
-	for id, n := range replies {
-		l.Add("ingest.reply_counts id replies descendants summary_at", id[:], n, n, l.now)
-	}
-	return nil
+	return history.Finish(ctx)
 }
 
 // pickSpeakers returns a message's channel, its author and the user whom it names, or -1.
@@ -322,15 +289,6 @@ func (l *loader) pickSpeakers() (channel, author, named int) {
 	return channel, l.memberOf(channel), -1
 }
 
-func (l *loader) addReaction(target *nostr.Event, channel int) {
-	ev := &nostr.Event{
-		PubKey: l.keys[l.memberOf(channel)], Kind: nostr.KindReaction, CreatedAt: target.CreatedAt, Content: "+",
-		Tags: nostr.Tags{inChannel(channel), {"e", target.ID.String()}},
-	}
-	l.store(ev, channel+1, false)
-	l.AddReaction(ev, target.ID)
-}
-
 func (l *loader) addProfiles() {
 	for u, key := range l.keys {
 		l.addProfile(key, nameOf(u), l.joined(u))
@@ -339,10 +297,11 @@ func (l *loader) addProfiles() {
 
 func (l *loader) addProfile(key nostr.PubKey, name string, joined time.Time) {
 	ev := &nostr.Event{
-		PubKey: key, Kind: nostr.KindMetadata, CreatedAt: joined.Unix(), Tags: nostr.Tags{},
+		Kind: nostr.KindMetadata, CreatedAt: joined.Unix(), Tags: nostr.Tags{},
 		Content: fmt.Sprintf(`{"name":%q,"about":"Works here"}`, name),
 	}
-	l.store(ev, nil, false)
+	unsigned(key).Sign(ev)
+	l.Append(ev, nil, false)
 	l.Add("ingest.addresses kind pubkey d created_at id", 0, ev.PubKey[:], []byte{}, ev.CreatedAt, ev.ID[:])
 	skeleton := sha256.Sum256([]byte(name)) // not ingest's value, but as distinct
 	l.Add("ingest.names pubkey from_provider name skeleton since", ev.PubKey[:], false, name, skeleton[:], joined)
@@ -362,10 +321,13 @@ func (l *loader) addLeavers() {
 	}
 }
 
-// store sets ev's ID and appends it to the log. channel is a surrogate key, or nil.
-func (l *loader) store(ev *nostr.Event, channel any, inThread bool) {
+// unsigned is an author whose signatures are zero.
+type unsigned nostr.PubKey
+
+// Sign implements bulk.Signer.
+func (key unsigned) Sign(ev *nostr.Event) {
+	ev.PubKey = nostr.PubKey(key)
 	ev.ID = ev.ComputeID()
-	l.Append(ev, channel, inThread)
 }
 
 func inChannel(n int) nostr.Tag { return nostr.Tag{"h", channelID(n)} }

@@ -11,8 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
-	"github.com/apiary-relay/apiary/tools/bench/internal/corpus"
 	"github.com/apiary-relay/apiary/tools/internal/sim"
+	"github.com/apiary-relay/apiary/tools/internal/sim/prose"
 )
 
 // The operations that a required count refers to.
@@ -131,7 +131,7 @@ func (r *run) searches(ctx context.Context) {
 		c := r.relay.client(s.user)
 		var page struct{ Hits []object }
 		r.measureEach(ctx, searchPrefix+s.name, func(int) {
-			query := object{"query": corpus.Word(s.rank), "prefix": true, "kinds": sim.MessageKinds}
+			query := object{"query": prose.Word(s.rank), "prefix": true, "kinds": sim.MessageKinds}
 			c.call(ctx, http.MethodPost, "/search", query, &page)
 		})
 		if s.rank == 1 && len(page.Hits) == 0 {

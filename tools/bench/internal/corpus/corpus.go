@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/tools/internal/sim"
+	"github.com/apiary-relay/apiary/tools/internal/sim/prose"
 	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
 )
 
@@ -101,7 +102,8 @@ func SourceKey() *nostr.SecretKey { return identities.Key(scenario.Owner, 1) }
 
 // Name returns the name in a user's profile. No two users have the same first name.
 func Name(user int) string {
-	return capitalize(Word(vocabularySize+user)) + " " + capitalize(Word(vocabularySize+Users+user))
+	word := func(n int) string { return prose.Capitalize(prose.Word(prose.VocabularySize + n)) }
+	return word(user) + " " + word(Users+user)
 }
 
 // Channel is a channel or a conversation.

@@ -9,6 +9,7 @@ import (
 	"sort"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/tools/internal/sim/prose"
 )
 
 // botChannels are the channels of Bot. It picks an element at random.
@@ -35,7 +36,7 @@ func (e *Event) Text() string { return cmp.Or(e.Edit, e).Content }
 // day generates the events of one day.
 type day struct {
 	*Corpus
-	writer
+	prose.Writer
 	// early is true before Silence.
 	early bool
 	now   int64
@@ -63,9 +64,9 @@ func (c *Corpus) Events(number int) []*Event {
 	d.now = c.Start(number+1) - workHours
 	thread := c.LongThread()
 	for _, author := range []int{Typical, c.Channels[Everyone].speakers[number%3]} {
-		d.reply(author, thread, d.text())
+		d.reply(author, thread, d.Text())
 	}
-	d.say(c.Channels[Everyone].speakers[0], c.Channels[Everyone], d.text(), d.mention(Typical), d.mention(Veteran))
+	d.say(c.Channels[Everyone].speakers[0], c.Channels[Everyone], d.Text(), d.mention(Typical), d.mention(Veteran))
 	if number == c.Days-1 {
 		d.addGuestRoom()
 	}
@@ -78,7 +79,7 @@ func (c *Corpus) Events(number int) []*Event {
 
 func (c *Corpus) newDay(number int) *day {
 	d := &day{
-		Corpus: c, writer: newWriter(newRandom(c.Days - number)), early: number < c.Silence(), now: c.Start(number),
+		Corpus: c, Writer: prose.NewWriter(newRandom(c.Days - number)), early: number < c.Silence(), now: c.Start(number),
 		byID: map[nostr.ID]*Event{}, roots: map[*Channel][]*Event{}, reactions: map[reaction]bool{},
 	}
 	var sum float64
@@ -126,15 +127,15 @@ func (d *day) addFirstDay() {
 	post(Insider, Everyone, "Send me your bank details for the "+SecretWord+".")
 	post(Veteran, Everyone, "I have set up the "+BotWord+".", nostr.Tag{"t", Topic})
 	for range 3 {
-		post(Veteran, Engineering, d.text())
+		post(Veteran, Engineering, d.Text())
 	}
 	for range 5 {
-		post(Lurker, Everyone, d.text())
+		post(Lurker, Everyone, d.Text())
 	}
 	for range 60 {
-		post(d.speaker(d.Channels[Quiet]), Quiet, d.text())
+		post(d.speaker(d.Channels[Quiet]), Quiet, d.Text())
 	}
-	d.add(Typical, d.Channels[Engineering], nostr.KindCanvas, d.text())
+	d.add(Typical, d.Channels[Engineering], nostr.KindCanvas, d.Text())
 	d.addGuestRoom()
 	d.messages = nil // so that none is edited
 }
@@ -142,7 +143,7 @@ func (d *day) addFirstDay() {
 func (d *day) addGuestRoom() {
 	for i := range 6 {
 		d.now++
-		d.add([]int{Guest, Typical}[i%2], d.Channels[GuestRoom], nostr.KindChat, "The "+d.text())
+		d.add([]int{Guest, Typical}[i%2], d.Channels[GuestRoom], nostr.KindChat, "The "+d.Text())
 	}
 }
 
@@ -175,7 +176,7 @@ func (d *day) recentMessage() *Event {
 
 // addEdit appends a word. Of two edits in the same second, the edit with the lower ID counts.
 func (d *day) addEdit(target *Event) {
-	edit := d.refer(target.Author, target, nostr.KindMessageEdit, target.Content+" "+capitalize(d.word())+".")
+	edit := d.refer(target.Author, target, nostr.KindMessageEdit, target.Content+" "+prose.Capitalize(d.Word())+".")
 	if old := target.Edit; old == nil || old.CreatedAt < edit.CreatedAt || bytes.Compare(edit.ID[:], old.ID[:]) < 0 {
 		target.Edit = edit
 	}
@@ -207,9 +208,9 @@ func (d *day) addMessage() {
 		author = []int{Veteran, Former}[n-1]
 		ch = d.Channels[[]int{Everyone, Everyone, 4, 5, 6}[d.IntN(5)]]
 	}
-	text := d.text()
+	text := d.Text()
 	if ch == d.Channels[Secret] {
-		text = capitalize(SecretWord) + ": " + text
+		text = prose.Capitalize(SecretWord) + ": " + text
 	}
 	var tags nostr.Tags
 	if user := d.speaker(ch); user != author && (ch.Type == "dm" || d.IntN(100) < 15) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/apiary-relay/apiary/tools/bench/internal/corpus"
+	"github.com/apiary-relay/apiary/tools/internal/sim/prose"
 )
 
 // The shape of a generated repository. A commit adds about seven objects, as in a typical project.
@@ -61,7 +61,7 @@ func writeHistory(w *bufio.Writer, commits int) error {
 func sentence(random *rand.Rand) string {
 	words := make([]string, 5+random.IntN(15))
 	for i := range words {
-		words[i] = corpus.Word(int(random.ExpFloat64() * 2000))
+		words[i] = prose.Word(int(random.ExpFloat64() * 2000))
 	}
 	return strings.Join(words, " ")
 }

@@ -9,20 +9,22 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/tools/internal/sim"
 	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
 )
 
-// runAgent polls and posts over HTTP, and sends observer frames (NIP-AO) over a WebSocket. The
-// agent's owner is the human with the same index, which need not be running.
+// runAgent polls and posts over HTTP, and sends observer frames (NIP-AO) over a WebSocket.
 func runAgent(ctx context.Context, u *user, due time.Time) {
 	rates := u.run.Agent
 	u.poisson(ctx, "poll", rates.Poll.PerHour(), func(due time.Time, random *rand.Rand) error {
-		mentions := filter{"kinds": kinds(nostr.KindChat), "#p": u.self, "limit": 20}
-		return u.complete(ctx, "agent_poll", due, httpTimeout, u.fetch(channelWindow(pick(random, u.channels)), mentions))
+		lastHour := filter{"since": due.Add(-time.Hour).Unix(), "limit": 20}
+		messages := lastHour.With("kinds", kinds(nostr.KindChat)).With("#h", []string{pick(random, u.channels)})
+		return u.complete(ctx, "agent_poll", due, httpTimeout, u.fetch(messages, lastHour.With("#p", u.self)))
 	})
 	u.poisson(ctx, "message", rates.Messages, func(due time.Time, random *rand.Rand) error {
-		return u.post(ctx, "agent_message", due, sdk.NewMessage(pick(random, u.channels), ""))
+		return u.say(ctx, u.post, "agent_message", due, sdk.NewMessage(pick(random, u.channels), ""), random)
 	})
+	u.startRevising(ctx, u.post, rates.Edits, rates.Deletes)
 	u.poisson(ctx, "frame", rates.Frames, func(due time.Time, random *rand.Rand) error {
 		return u.publish(ctx, "observer_frame", due, u.observerFrame(random, idleFrameBytes))
 	})
@@ -33,9 +35,7 @@ func runAgent(ctx context.Context, u *user, due time.Time) {
 		u.run.spawn(func() { u.runTurns(ctx) })
 	}
 	u.stayConnected(ctx, due, func(ctx context.Context, s *socket) {
-		if rates.Subscriptions {
-			u.awaitMentions(ctx, s)
-		}
+		u.awaitMentions(ctx, s)
 		select {
 		case <-ctx.Done():
 		case <-s.Done():
@@ -43,10 +43,18 @@ func runAgent(ctx context.Context, u *user, due time.Time) {
 	})
 }
 
-// awaitMentions opens one subscription for each channel, as an agent's harness does.
+// promptKinds can mention an agent in a channel.
+var promptKinds = kinds(nostr.KindChat, nostr.KindMessageEdit, 46010, nostr.KindMessageReminder)
+
+// awaitMentions subscribes to the agent's notices, and optionally once for each channel, as an agent's harness does.
 func (u *user) awaitMentions(ctx context.Context, s *socket) {
+	filters := []filter{u.notices()}
 	for _, channel := range u.channels {
-		mentions := filter{"kinds": kinds(nostr.KindChat), "#h": []string{channel}, "#p": u.self, "limit": 0}
+		if u.run.Agent.Subscriptions {
+			filters = append(filters, filter{"kinds": promptKinds, "#h": []string{channel}, "#p": u.self, "limit": 0})
+		}
+	}
+	for _, mentions := range filters {
 		err := u.open(ctx, s, "subscribe_eose", &subscription{filters: []filter{mentions}})
 		if err != nil && !errors.Is(err, errTimeout) {
 			return
@@ -69,7 +77,7 @@ func (u *user) observerFrame(random *rand.Rand, size int) *nostr.Event {
 	}
 	return &nostr.Event{
 		Kind: nostr.KindAgentFrame, Content: base64.StdEncoding.EncodeToString(payload),
-		Tags: nostr.Tags{{"p", u.run.pubKey(u.Index)}, {"agent", u.self[0]}, {"frame", "telemetry"}},
+		Tags: nostr.Tags{{"p", u.run.pubKey(u.run.OwnerOf(u.Member))}, {"agent", u.self[0]}, {"frame", "telemetry"}},
 	}
 }
 
@@ -88,6 +96,7 @@ func startHotAuthor(ctx context.Context, u *user) {
 		return u.post(ctx, "hot_reply", due, sdk.Reply(root, ""))
 	})
 	schedule("fetch", u.run.HotThread.Fetches, func(due time.Time, root *nostr.Event) error {
-		return u.complete(ctx, "thread_fetch", due, httpTimeout, u.fetch(threadWindow(root, 100)))
+		replies := sim.Messages(u.channels[0]).With("#e", []string{root.ID.String()}).With("limit", 100)
+		return u.complete(ctx, "thread_fetch", due, httpTimeout, u.fetch(replies))
 	})
 }

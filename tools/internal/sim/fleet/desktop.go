@@ -19,7 +19,9 @@ import (
 
 // These values match the Buzz desktop app.
 const (
-	desktopPeers     = 256
+	desktopPeers     = 1024
+	watchedPeers     = 256
+	statusPeers      = 100
 	polledPeers      = 50
 	channelsPerBatch = 10
 	replayLimit      = 500
@@ -31,8 +33,9 @@ const (
 	startOverlap  = 300 * time.Second
 )
 
-var channelKinds = kinds(nostr.KindChat, nostr.KindReaction, nostr.KindTyping, nostr.KindDeletion,
-	nostr.KindMessageEdit, nostr.KindSystemMessage)
+// channelKinds are the kinds that the app follows in each of its channels.
+var channelKinds = kinds(5, 7, 9, 9005, 20002, 39000, 39002, 39005, 40002, 40003, 40008, 40099, 40100, 45001, 45003,
+	45010, 48100, 48101, 48102, 48103)
 
 // Positions in a session's list of subscriptions.
 const (
@@ -79,7 +82,7 @@ type desktopSession struct {
 	// resumed marks the subscriptions that the previous session caught up.
 	resumed  []bool
 	caughtUp []atomic.Bool
-	since    int64 // the start of resumed subscriptions
+	since    int64 // the start of the replays
 	ended    time.Time
 
 	// Once the session is active, the recovery tick owns subs and these fields.
@@ -110,7 +113,7 @@ func (d *desktop) beginSession(conn *socket, renewed bool) *desktopSession {
 	floor := d.started.Add(-startOverlap).Unix()
 	s := &desktopSession{
 		desktop: d, socket: conn, cold: d.previous == nil, renewed: renewed && !d.legacy,
-		resumed: make([]bool, n), caughtUp: make([]atomic.Bool, n), replaced: time.Now(),
+		resumed: make([]bool, n), caughtUp: make([]atomic.Bool, n), replaced: time.Now(), since: floor,
 	}
 	if !s.cold {
 		s.since = max(floor, d.previous.ended.Add(-resumeOverlap).Unix())
@@ -118,18 +121,24 @@ func (d *desktop) beginSession(conn *socket, renewed bool) *desktopSession {
 			s.resumed[i] = d.previous.caughtUp[i].Load()
 		}
 	}
-	profiles := filter{"kinds": kinds(nostr.KindMetadata, nostr.KindUserStatus, nostr.KindEmojiSet)}
-	s.subs = []*subscription{
-		profileSub:    {filters: []filter{s.replaying(profileSub, profiles.With("since", floor))}},
-		membershipSub: {filters: []filter{s.replaying(membershipSub, d.membershipNotices().With("since", floor))}},
-		presenceSub:   {filters: []filter{{"kinds": kinds(nostr.KindPresence), "authors": d.reads.authors, "limit": 0}}},
-	}
-	for i, batch := range d.batches {
-		sub := liveOnly(batch, channelKinds...)
-		if !d.replaysApart {
-			sub.filters = s.channelReplay(firstChannelSub+i, batch)
+	replaying := func(filters ...filter) *subscription {
+		for _, f := range filters {
+			f["since"] = s.since
+			f["limit"] = replayLimit
 		}
-		s.subs = append(s.subs, sub)
+		return &subscription{filters: filters}
+	}
+	s.subs = []*subscription{
+		profileSub: replaying(filter{"kinds": kinds(nostr.KindMetadata, 10100, 30177)}, statuses(), emojiSet()),
+		membershipSub: replaying(d.notices(), d.notices().With("#t", []string{"system"}),
+			filter{"kinds": kinds(nostr.KindReadState), "authors": d.self, "#t": []string{"read-state"}},
+			filter{"kinds": kinds(nostr.KindReminder), "authors": d.self}),
+		presenceSub: {filters: []filter{
+			{"kinds": kinds(nostr.KindPresence), "authors": d.reads.firstAuthors(watchedPeers), "since": s.since, "limit": 0},
+		}},
+	}
+	for _, batch := range d.batches {
+		s.subs = append(s.subs, d.followChannels(batch, s.since, replayLimit))
 	}
 	d.previous = s
 	return s
@@ -137,20 +146,21 @@ func (d *desktop) beginSession(conn *socket, renewed bool) *desktopSession {
 
 func (s *desktopSession) end() { s.ended = time.Now() }
 
-func (d *desktop) membershipNotices() filter {
-	return filter{"kinds": kinds(nostr.KindMemberAdded, nostr.KindMemberRemoved), "#p": d.self, "limit": 0}
-}
-
-// replaying makes f replay the events that subscription i has missed.
-func (s *desktopSession) replaying(i int, f filter) filter {
-	if s.resumed[i] {
-		f = f.With("since", s.since)
+// followChannels returns the subscription of a batch. limit is that of each channel's replay, if the batch has any.
+func (d *desktop) followChannels(batch []string, since int64, limit int) *subscription {
+	sub := liveOnly(batch, channelKinds...)
+	sub.filters[0]["since"] = since
+	if !d.replaysApart {
+		sub.filters = perChannel(batch, since, limit)
 	}
-	return f.With("limit", replayLimit)
+	return sub
 }
 
-func (s *desktopSession) channelReplay(i int, channels []string) []filter {
-	return []filter{s.replaying(i, filter{"kinds": channelKinds, "#h": channels})}
+func perChannel(channels []string, since int64, limit int) (filters []filter) {
+	for _, channel := range channels {
+		filters = append(filters, filter{"kinds": channelKinds, "#h": []string{channel}, "since": since, "limit": limit})
+	}
+	return filters
 }
 
 // inParallel calls fn for 0 to n-1, maxSetups at a time, until the session ends.
@@ -177,7 +187,9 @@ func (s *desktopSession) isOpen(ctx context.Context) bool {
 func (s *desktopSession) attach(ctx context.Context) bool {
 	s.inParallel(ctx, len(s.subs), func(i int) {
 		sub := s.subs[i]
-		sub.filters = []filter{sub.filters[0].With("limit", 0)}
+		for _, f := range sub.filters {
+			f["limit"] = 0
+		}
 		s.caughtUp[i].Store(s.open(ctx, s.socket, "desktop_live_eose", sub) == nil)
 	})
 	_ = s.publish(ctx, "presence", time.Now(), sdk.SetPresence("online")) // publish records a failure
@@ -225,7 +237,7 @@ func (s *desktopSession) load(ctx context.Context) bool {
 	if s.replaysApart {
 		batches := slices.Collect(slices.Chunk(s.channels, channelsPerBatch))
 		s.inParallel(ctx, len(batches), func(i int) {
-			filters := s.channelReplay(firstChannelSub+i*channelsPerBatch/maxLiveChannels, batches[i])
+			filters := perChannel(batches[i], s.since, replayLimit)
 			_ = s.open(ctx, s.socket, "desktop_replay_eose", &subscription{filters: filters, oneShot: true})
 		})
 	}
@@ -246,7 +258,7 @@ func (d *desktop) establish(i int, truncated bool) {
 	case i == membershipSub && truncated:
 		d.reads.start(readRoster, readState, readUnread, readReminders)
 	case i == membershipSub:
-		d.reads.retry(readState)
+		d.reads.retry(readRoster, readState)
 		d.reads.start(readUnread)
 	case i == firstChannelSub:
 		d.reads.startViews()
@@ -255,7 +267,9 @@ func (d *desktop) establish(i int, truncated bool) {
 
 // tick runs the app's periodic recovery, and its poll of the statuses on screen.
 func (s *desktopSession) tick(ctx context.Context) {
-	s.reads.start(readPresence)
+	if s.run.Desktop.PresencePolls {
+		s.reads.start(readPresence)
+	}
 	overdue := func(last time.Time) bool { return s.legacy || time.Since(last) >= s.run.Desktop.Backstop.Duration() }
 	if roster := s.reads.status(readRoster); roster.failed || overdue(roster.requested) {
 		s.reads.start(readRoster)
@@ -280,7 +294,7 @@ func (s *desktopSession) tick(ctx context.Context) {
 func (s *desktopSession) replaceChannels(ctx context.Context) bool {
 	var failed atomic.Bool
 	s.inParallel(ctx, len(s.batches), func(i int) {
-		sub := liveOnly(s.batches[i], channelKinds...)
+		sub := s.followChannels(s.batches[i], time.Now().Unix(), 0)
 		if s.open(ctx, s.socket, "desktop_live_eose", sub) == nil {
 			sub, s.subs[firstChannelSub+i] = s.subs[firstChannelSub+i], sub
 		} else {
@@ -297,7 +311,8 @@ func (s *desktopSession) probe(ctx context.Context) {
 	s.run.spawn(func() {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
-		_ = s.socket.subscribe(ctx, &subscription{filters: []filter{s.membershipNotices()}, oneShot: true})
+		added := s.notices().With("kinds", kinds(nostr.KindMemberAdded))
+		_ = s.socket.subscribe(ctx, &subscription{filters: []filter{added}, oneShot: true})
 	})
 	err := s.try(ctx, "desktop_probe", time.Now(), probeTimeout, func(ctx context.Context) error {
 		select {

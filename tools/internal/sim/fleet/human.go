@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
 )
@@ -107,11 +108,13 @@ func (h *human) startActivity(ctx context.Context) {
 		return h.sendTyping(ctx, due, random)
 	})
 	h.startReading(ctx)
+	h.startSearching(ctx)
+	h.startRevising(ctx, h.publish, rates.Edits, rates.Deletes)
 	h.poisson(ctx, "message", rates.Messages, func(due time.Time, random *rand.Rand) error {
 		return h.write(ctx, due, random)
 	})
 	h.whileOnline(ctx, "reaction", rates.Reactions, func(due time.Time, random *rand.Rand) error {
-		target := h.latestLike(h.pickChannel(random))
+		target := h.takeReactionTarget(h.pickChannel(random))
 		if target == nil {
 			return nil
 		}
@@ -130,6 +133,27 @@ func (h *human) latestLike(channel string) *nostr.Event {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.latest[h.reactsAsWide(channel)]
+}
+
+// takeReactionTarget is like latestLike, but returns nil instead of the message that it returned last.
+func (h *human) takeReactionTarget(channel string) *nostr.Event {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	target := h.latest[h.reactsAsWide(channel)]
+	if target == nil || target == h.reacted {
+		return nil
+	}
+	h.reacted = target
+	return target
+}
+
+// notice makes a stored message the latest one seen, unless there is one.
+func (h *human) notice(channel string, frame wire.RelayFrame) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if wide := h.reactsAsWide(channel); h.latest[wide] == nil {
+		h.latest[wide], _ = wire.DecodeEvent(frame.RawEvent, wire.Limits{}) // nil if it is corrupt
+	}
 }
 
 // write sends a direct message, a reply or a new message in a channel.
@@ -158,7 +182,7 @@ func (h *human) write(ctx context.Context, due time.Time, random *rand.Rand) err
 		message = sdk.NewMessage(*h.web.conversation.Load(), "")
 		message.Tags = append(message.Tags, nostr.Tag{"p", h.partner()})
 	}
-	return h.publish(ctx, op, due, message)
+	return h.say(ctx, h.publish, op, due, message, random)
 }
 
 // pickParent returns a message to reply to. A preloaded human answers one that is on screen, which needs no query
@@ -260,11 +284,11 @@ func (h *human) measureRecovery(ctx context.Context, storm time.Time) {
 // the end on this connection.
 func (h *human) load(ctx context.Context, s *socket) bool {
 	subs := []*subscription{
-		{filters: []filter{{"kinds": kinds(nostr.KindChat), "#p": h.self, "limit": 0}}},
+		{filters: []filter{h.notices(nostr.KindAgentFrame)}},
 		{filters: []filter{{"kinds": kinds(nostr.KindPresence), "authors": h.peers(basicPeers), "limit": 0}}},
 	}
 	for channels := range slices.Chunk(h.channels, maxLiveChannels) {
-		subs = append(subs, liveOnly(channels, nostr.KindChat, nostr.KindReaction),
+		subs = append(subs, liveOnly(channels, nostr.KindChat, nostr.KindReaction, nostr.KindDeletion, nostr.KindMessageEdit),
 			&subscription{filters: liveOnly(channels, nostr.KindTyping).filters})
 	}
 	for _, sub := range subs {
@@ -279,12 +303,19 @@ func (h *human) load(ctx context.Context, s *socket) bool {
 		if limit := h.run.Human.HistoryLimit; limit > 0 && ctx.Err() == nil && !isClosed(s.Done()) {
 			history := filter{"kinds": kinds(nostr.KindChat), "#h": []string{channel}, "limit": limit}
 			err := h.complete(ctx, "history", time.Now(), requestTimeout, func(ctx context.Context) error {
-				return s.subscribe(ctx, &subscription{filters: []filter{history}, oneShot: true})
+				return s.subscribe(ctx, &subscription{
+					filters: []filter{history}, oneShot: true, onStored: func(frame wire.RelayFrame) { h.notice(channel, frame) },
+				})
 			})
 			_ = h.countFailure("history", err)
 		}
 	}
 	return ctx.Err() == nil && !isClosed(s.Done())
+}
+
+// notices returns a live-only filter for the user's membership notices, and for other kinds that are addressed to them.
+func (u *user) notices(others ...nostr.Kind) filter {
+	return filter{"kinds": append(kinds(nostr.KindMemberAdded, nostr.KindMemberRemoved), others...), "#p": u.self, "limit": 0}
 }
 
 func liveOnly(channels []string, k ...nostr.Kind) *subscription {

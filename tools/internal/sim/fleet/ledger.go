@@ -95,6 +95,15 @@ func (l *ledger) publish(event *nostr.Event, send func() error) error {
 	return err
 }
 
+// excuse stops expecting a message that is about to be deleted, because a relay may then skip it.
+func (l *ledger) excuse(id nostr.ID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if m := l.messages[id]; m != nil {
+		clear(m.awaited)
+	}
+}
+
 // delivery is the arrival of a message in an inbox.
 type delivery struct {
 	inbox *inbox

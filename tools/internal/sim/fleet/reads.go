@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -39,12 +41,20 @@ const (
 	maxOlderPages    = 5
 )
 
+var (
+	// messageKinds are the kinds that the app searches, and counts as unread.
+	messageKinds = kinds(nostr.KindChat, 40002, 40008)
+	windowKinds  = kinds(nostr.KindChat, 40002, 40008, 48100, 48103)
+)
+
 // reader runs a desktop client's HTTP reads, maxReads at a time. It is safe for concurrent use.
 type reader struct {
 	user    *user
 	ctx     context.Context // ends with the run, because reads outlive the session that starts them
 	authors []string
 	slots   chan struct{}
+	// repaired is when the unread counts were last repaired, in Unix seconds.
+	repaired atomic.Int64
 
 	mu       sync.Mutex
 	statuses map[string]readStatus
@@ -126,42 +136,68 @@ func (r *reader) retry(ops ...string) {
 	}
 }
 
+func statuses() filter {
+	return filter{"kinds": kinds(nostr.KindUserStatus), "#d": []string{"general"}}
+}
+
+func emojiSet() filter {
+	return filter{"kinds": kinds(nostr.KindEmojiSet), "#d": []string{"buzz:custom-emoji"}}
+}
+
+func (r *reader) firstAuthors(n int) []string { return r.authors[:min(len(r.authors), n)] }
+
 func (r *reader) read(op string, due time.Time) error {
 	u := r.user
-	var f filter
+	own := filter{"kinds": kinds(nostr.KindReadState), "authors": u.self}
 	switch op {
 	case readNIP11:
 		return u.try(r.ctx, op, due, requestTimeout, r.relayInfo)
 	case readRoster:
 		return r.roster(due)
 	case readMetadata:
-		return r.inChunks(op, due, "#d", filter{"kinds": kinds(nostr.KindChannelMetadata)})
-	case readUnread:
-		since := due.Add(-resumeOverlap).Unix()
-		if u.Preloaded { // it has read the seeded messages
-			since = max(since, u.run.started.Unix())
-		}
-		return r.inChunks(op, due, "#h", filter{"kinds": kinds(nostr.KindChat), "since": since})
-	case readPresence:
-		f = filter{"kinds": kinds(nostr.KindPresence), "authors": r.authors[:min(len(r.authors), polledPeers)]}
-	case readSidebar:
-		f = filter{"kinds": kinds(nostr.KindReadState), "authors": u.self, "#d": []string{"channel-sections"}}
+		return r.inChunks(op, due, filter{"kinds": kinds(nostr.KindChannelMetadata)}, "#d", slices.Chunk(u.channels, pageSize))
 	case readProfiles:
-		f = filter{"kinds": kinds(nostr.KindMetadata), "authors": r.authors}
+		return r.inChunks(op, due, filter{"kinds": kinds(nostr.KindMetadata)}, "authors", slices.Chunk(r.authors, pageSize))
+	case readUnread:
+		return r.inChunks(op, due, r.unread(due), "#h", slices.Chunk(u.channels, channelsPerQuery))
+	case readPresence:
+		return r.fetch(op, due,
+			filter{"kinds": kinds(nostr.KindPresence), "authors": r.firstAuthors(polledPeers), "limit": pageSize})
+	case readSidebar:
+		var filters []filter
+		for _, name := range []string{"sections", "stars", "mutes", "sort", "filter"} {
+			filters = append(filters, own.With("#d", []string{"channel-" + name}).With("limit", 1))
+		}
+		return r.fetch(op, due, filters...)
 	case readStatuses:
-		f = filter{"kinds": kinds(nostr.KindUserStatus), "authors": r.authors, "#d": []string{"general"}}
+		authors := r.firstAuthors(statusPeers)
+		return r.fetch(op, due, statuses().With("authors", authors).With("limit", len(authors)))
 	case readEmoji:
-		f = filter{"kinds": kinds(nostr.KindEmojiSet)}
+		return r.fetch(op, due, emojiSet().With("limit", pageSize))
 	case readState:
-		f = filter{"kinds": kinds(nostr.KindReadState), "authors": u.self, "#t": []string{"read-state"}}
+		return r.fetch(op, due, own.With("read_state_snapshot", 1))
 	case readReminders:
-		f = filter{"kinds": kinds(nostr.KindReminder), "authors": u.self}
+		return r.fetch(op, due, own.With("kinds", kinds(nostr.KindReminder)).With("limit", 201))
+	default:
+		panic("unknown read " + op)
 	}
-	return r.fetch(op, due, f.With("limit", pageSize))
 }
 
-func (r *reader) fetch(op string, due time.Time, f filter) error {
-	return r.user.try(r.ctx, op, due, requestTimeout, r.user.fetch(f))
+// unread returns the filter that repairs the unread counts. Only the first repair reads the whole history.
+func (r *reader) unread(now time.Time) filter {
+	f := filter{"kinds": messageKinds, "include_aux": true}
+	since := r.repaired.Swap(now.Unix()) - int64(resumeOverlap.Seconds())
+	if r.user.Preloaded { // it has read the seeded messages
+		since = max(since, r.user.run.started.Unix())
+	}
+	if since > 0 {
+		f["since"] = since
+	}
+	return f
+}
+
+func (r *reader) fetch(op string, due time.Time, filters ...filter) error {
+	return r.user.try(r.ctx, op, due, requestTimeout, r.user.fetch(filters...))
 }
 
 func (r *reader) relayInfo(ctx context.Context) error {
@@ -172,10 +208,10 @@ func (r *reader) relayInfo(ctx context.Context) error {
 	return err
 }
 
-// inChunks queries all of the user's channels, with their IDs in the given filter key.
-func (r *reader) inChunks(op string, due time.Time, key string, f filter) error {
-	for channels := range slices.Chunk(r.user.channels, channelsPerQuery) {
-		if err := r.fetch(op, due, f.With(key, channels).With("limit", pageSize)); err != nil {
+// inChunks makes one query for each chunk of the values of a filter's key.
+func (r *reader) inChunks(op string, due time.Time, f filter, key string, chunks iter.Seq[[]string]) error {
+	for values := range chunks {
+		if err := r.fetch(op, due, f.With(key, values).With("limit", pageSize)); err != nil {
 			return err
 		}
 		due = time.Now()
@@ -246,11 +282,12 @@ func (r *reader) startViews() {
 	u := r.user
 	for _, channel := range u.channels[:min(len(u.channels), u.run.Desktop.Windows)] {
 		r.enqueue("window "+channel, func(due time.Time) error {
-			return r.paginate("desktop_window", due, channelWindow(channel), 1+maxOlderPages, windowCursor)
+			window := channelWindow(channel).With("kinds", windowKinds).With("limit", 20)
+			return r.paginate("desktop_window", due, window, 1+maxOlderPages, windowCursor)
 		})
 		r.enqueue("notices "+channel, func(due time.Time) error {
 			return r.fetch("desktop_notices", due,
-				filter{"kinds": kinds(nostr.KindSystemMessage), "#h": []string{channel}, "limit": 50})
+				filter{"kinds": kinds(nostr.KindSystemMessage), "#h": []string{channel}, "limit": pageSize})
 		})
 	}
 	for i := range min(u.run.Desktop.Threads, u.run.Shape.ThreadRoots*len(u.channels)) {
@@ -259,16 +296,19 @@ func (r *reader) startViews() {
 }
 
 func (r *reader) thread(i int, due time.Time) error {
-	channels := r.user.channels
+	channels := r.user.channels[:min(max(1, r.user.run.Desktop.Windows), len(r.user.channels))]
 	channel := channels[i%len(channels)]
 	roots, err := r.user.findRoots(r.ctx, "http_query", channel, scenario.ThreadTag)
 	if err != nil {
 		return err
 	}
 	root := roots[i/len(channels)%len(roots)]
-	byID := filter{"kinds": kinds(nostr.KindChat), "#h": []string{channel}, "ids": []string{root.ID.String()}}
+	byID := filter{"#h": []string{channel}, "ids": []string{root.ID.String()}, "limit": 1}
 	if err := r.fetch("desktop_thread_root", due, byID); err != nil {
 		return err
 	}
-	return r.fetch("desktop_thread_window", time.Now(), threadWindow(root, 50))
+	return r.fetch("desktop_thread_window", time.Now(), filter{
+		"kinds": readKinds, "#h": []string{channel}, "#e": []string{root.ID.String()},
+		"thread_window": true, "depth_limit": 100, "include_aux": true, "limit": 10,
+	})
 }

@@ -56,6 +56,7 @@ type Fleet struct {
 	ledger   *ledger
 	rosters  [][][]*scenario.Member
 	pubKeys  sync.Map // a cache of the humans' public keys, by index
+	roots    sync.Map // see user.roots
 	humans   []*human
 	clients  atomic.Int64
 	visitors atomic.Int64
@@ -97,8 +98,8 @@ func Start(ctx context.Context, s *scenario.Scenario, opts Options) *Fleet {
 		recorder: newRecorder(), ledger: newLedger(s.Abort.DeliveryTimeout.Duration()),
 	}
 	r.result = &report.Report{
-		Version: report.Version, RunID: s.RunID, Workload: s.Workload(), Started: r.started,
-		Shards: []int{opts.Shard.Index}, ShardCount: opts.Shard.Count,
+		Version: report.Version, RunID: s.RunID, Defaults: string(s.Defaults), Workload: s.Workload(),
+		Started: r.started, Shards: []int{opts.Shard.Index}, ShardCount: opts.Shard.Count,
 	}
 	r.background.Go(func() { r.result.Timeline, r.result.Warnings = r.sample(running) })
 	r.background.Go(func() {
@@ -111,6 +112,9 @@ func Start(ctx context.Context, s *scenario.Scenario, opts Options) *Fleet {
 			r.crash.CompareAndSwap(nil, new("measure the generator's lag: "+err.Error()))
 		}
 	})
+	if s.Search.Visibility.Rate > 0 && opts.Shard.Index == 0 {
+		r.spawn(func() { r.probeVisibility(running) })
+	}
 	return r
 }
 
@@ -185,6 +189,7 @@ func (r *Fleet) Step(ctx context.Context, index int) report.Step {
 	limits := r.fatalLimits()
 	if index+1 < len(r.Ramp) && r.Ramp[index+1].Burst != "" && plan.Burst == "" {
 		limits.MaxP99 = math.Inf(1) // the step only brings the burst's company online
+		limits.MaxP95 = 0
 	}
 	if plan.Burst != "" {
 		step.BurstPeople, step.BurstEnd = r.burst.take()
@@ -204,11 +209,15 @@ func (r *Fleet) Step(ctx context.Context, index int) report.Step {
 // rampUp starts members at the scenario's rate, and returns when the hold is due.
 func (r *Fleet) rampUp(ctx context.Context, members []scenario.Member) (time.Time, error) {
 	due := time.Now()
+	rate := r.Population.ConnectRate
+	if r.Population.RatePerShard {
+		rate *= float64(r.opts.Shard.Count)
+	}
 	for _, m := range members {
 		if r.opts.Shard.Runs(m) && sleepUntil(ctx, due) {
 			r.start(r.running, m, due) //nolint:contextcheck // clients outlive the step
 		}
-		due = due.Add(scenario.Seconds(1 / r.Population.ConnectRate).Duration())
+		due = due.Add(scenario.Seconds(1 / rate).Duration())
 	}
 	if !r.Population.Preloaded {
 		return due, nil
@@ -246,7 +255,9 @@ func (r *Fleet) shutdown(ctx context.Context, kill context.CancelCauseFunc) repo
 	r.ledger.close()
 	kill(errUnfinished)
 	r.readers.Wait()
-	return r.finish(step, r.fatalLimits())
+	limits := r.fatalLimits()
+	limits.MaxP95 = 0 // the few operations that were still in flight are mostly slow ones
+	return r.finish(step, limits)
 }
 
 // AwaitDeliveries waits until the messages that have been sent so far have arrived, or count as lost in the
@@ -320,8 +331,8 @@ func exceeded(step report.Step, limits scenario.Abort) string {
 		if limits.TolerateOverload && name != OpRecovery {
 			op.Errors -= op.Overloaded
 		}
-		if !limits.TolerateOverload && op.P99 > limits.MaxP99 {
-			reasons = append(reasons, fmt.Sprintf("%s p99 is %.0f ms, above abort.max_p99_ms", name, op.P99))
+		if reason := tooSlow(name, op, limits); reason != "" {
+			reasons = append(reasons, reason)
 		}
 		if float64(op.Errors) > limits.MaxErrorRate*float64(op.Count) {
 			reasons = append(reasons,
@@ -329,6 +340,22 @@ func exceeded(step report.Step, limits scenario.Abort) string {
 		}
 	}
 	return strings.Join(reasons, "; ")
+}
+
+// tooSlow describes the latency limit that an operation exceeds, if any.
+func tooSlow(name string, op report.Op, limits scenario.Abort) string {
+	waitsForIndex := strings.HasPrefix(name, visibilityPrefix)
+	switch {
+	case limits.TolerateOverload:
+	case waitsForIndex && op.P95 > limits.MaxVisibilityP95:
+		return fmt.Sprintf("%s p95 is %.0f ms, above abort.max_visibility_p95_ms", name, op.P95)
+	case waitsForIndex:
+	case op.P99 > limits.MaxP99:
+		return fmt.Sprintf("%s p99 is %.0f ms, above abort.max_p99_ms", name, op.P99)
+	case limits.MaxP95 > 0 && op.P95 > limits.MaxP95:
+		return fmt.Sprintf("%s p95 is %.0f ms, above abort.max_p95_ms", name, op.P95)
+	}
+	return ""
 }
 
 // neverSucceeded distinguishes a broken relay from a slow one. It describes a frequent operation

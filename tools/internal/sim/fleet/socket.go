@@ -24,13 +24,15 @@ type socket struct {
 	inFlight sync.WaitGroup
 }
 
-// subscription is a REQ without cursors. Its creator sets the first three fields.
+// subscription is a REQ without cursors. Its creator sets the first four fields.
 type subscription struct {
 	filters []filter
 	// channels are the channels whose live messages the subscription must deliver.
 	channels []string
 	// oneShot closes the subscription at EOSE.
 	oneShot bool
+	// onStored, if set, receives the events before EOSE.
+	onStored func(wire.RelayFrame)
 
 	sent     *sim.Subscription
 	replayed atomic.Int64 // events before EOSE
@@ -76,6 +78,9 @@ func (s *socket) request(ctx context.Context, sub *subscription, mayRetry func(e
 		OnEvent: func(frame wire.RelayFrame, live bool) {
 			if !live {
 				sub.replayed.Add(1)
+				if sub.onStored != nil {
+					sub.onStored(frame)
+				}
 			} else if len(sub.channels) > 0 {
 				s.user.receive(s.inbox, frame, true)
 			}

@@ -2,12 +2,13 @@ package fleet
 
 import (
 	"context"
+	"encoding/json"
 	"math/rand/v2"
 	"sync"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
@@ -21,30 +22,48 @@ func (u *user) runTurns(ctx context.Context) {
 	}
 }
 
-// takeTurn reads a channel, marks its latest message with two reactions, works, replies, and removes the
-// reactions. In an empty channel, it only works and posts. Each operation records its own error.
+// contextReplies is the number of a thread's replies that a harness shows to its model.
+const contextReplies = 12
+
+// readKinds are the messages that a harness reads.
+var readKinds = kinds(nostr.KindChat, 40002)
+
+// turnMarks are the reactions that mean "seen" and "working".
+var turnMarks = []string{"👀", "💬"}
+
+func newest(channel string, limit int) filter {
+	return filter{"kinds": readKinds, "#h": []string{channel}, "limit": limit}
+}
+
+// takeTurn reads the context of a channel's latest message, marks it with two reactions, works, replies, and removes
+// the reactions. In an empty channel, it only works and posts. Each operation records its own error.
 func (u *user) takeTurn(ctx context.Context, random *rand.Rand, channel string) {
-	var prompt *nostr.Event
-	err := u.try(ctx, "turn_read", time.Now(), httpTimeout, func(ctx context.Context) error {
-		found, err := u.query(ctx, channelWindow(channel))
-		if len(found) > 0 {
-			prompt, err = wire.DecodeEvent(found[0], wire.DefaultLimits())
-		}
-		return err
-	})
+	found, err := u.turnRead(ctx, "turn_read", newest(channel, 1))
 	if err != nil {
 		return
 	}
+	prompt := &nostr.Event{PubKey: u.device.Config.PubKey()}
 	reply := sdk.NewMessage(channel, "")
-	var marks []*nostr.Event
-	if prompt != nil && prompt.Kind == nostr.KindChat {
+	var marks []string
+	if len(found) > 0 {
+		prompt = found[0]
 		reply = sdk.Reply(prompt, "")
-		for _, emoji := range []string{"👀", "💬"} {
-			// The relay would reject a repeated reaction, if an earlier turn has left it behind.
-			mark := sdk.React(prompt, emoji+time.Now().Format("150405.000000"))
-			if u.post(ctx, "turn_reaction", time.Now(), mark) == nil {
-				marks = append(marks, mark)
-			}
+		marks = turnMarks
+	}
+	if !sdk.Parent(prompt).IsZero() {
+		u.readThread(ctx, channel, sdk.Parent(reply))
+	}
+	for _, f := range []filter{
+		{"kinds": kinds(nostr.KindChannelMetadata), "#d": []string{channel}, "limit": 1},
+		{"kinds": kinds(nostr.KindProject), "#buzz-channel": []string{channel}},
+		{"kinds": kinds(nostr.KindGitRepository), "#buzz-channel": []string{channel}},
+		{"kinds": kinds(nostr.KindMetadata), "authors": []string{prompt.PubKey.String()}},
+	} {
+		_, _ = u.turnRead(ctx, "turn_context", f)
+	}
+	for _, mark := range marks {
+		if ctx.Err() == nil {
+			_ = u.post(ctx, "turn_reaction", time.Now(), sdk.React(prompt, mark))
 		}
 	}
 	u.work(ctx, random, channel, reply)
@@ -52,9 +71,44 @@ func (u *user) takeTurn(ctx context.Context, random *rand.Rand, channel string) 
 		return
 	}
 	_ = u.post(ctx, "turn_reply", time.Now(), reply)
-	for _, mark := range marks {
-		_ = u.post(ctx, "turn_reaction", time.Now(), sdk.Delete(mark, mark.PubKey, ""))
+	// A harness looks for its reactions once for each. The first search finds them all.
+	for range marks {
+		own, _ := u.turnRead(ctx, "turn_read",
+			filter{"kinds": kinds(nostr.KindReaction), "authors": u.self, "#e": []string{prompt.ID.String()}})
+		for _, mark := range own {
+			_ = u.post(ctx, "turn_reaction", time.Now(), sdk.Delete(mark, mark.PubKey, ""))
+		}
 	}
+}
+
+func (u *user) turnRead(ctx context.Context, op string, filters ...filter) (events []*nostr.Event, err error) {
+	err = u.try(ctx, op, time.Now(), httpTimeout, func(ctx context.Context) (err error) {
+		events, err = u.events(ctx, filters...)
+		return err
+	})
+	return events, err
+}
+
+// readThread reads a root with its newest replies, and counts the replies if there are more.
+func (u *user) readThread(ctx context.Context, channel string, root nostr.ID) {
+	ids := []string{root.String()}
+	replies := newest(channel, contextReplies+1).With("#e", ids)
+	found, _ := u.turnRead(ctx, "turn_context", filter{"ids": ids}, replies, replies.With("authors", u.self).With("limit", 1))
+	distinct := map[nostr.ID]bool{}
+	for _, event := range found {
+		distinct[event.ID] = true
+	}
+	delete(distinct, root)
+	if len(distinct) <= contextReplies {
+		return
+	}
+	_ = u.try(ctx, "turn_context", time.Now(), httpTimeout, func(ctx context.Context) error {
+		body, err := json.Marshal([]filter{replies.With("limit", 0)})
+		if err == nil {
+			_, err = api.CountEvents.Call(ctx, u.device.HTTP, body)
+		}
+		return err
+	})
 }
 
 // work sends a turn's frames and typing indicators, and spreads its reads evenly over its length.
@@ -77,7 +131,7 @@ func (u *user) work(ctx context.Context, random *rand.Rand, channel string, repl
 	if turn.Reads > 0 {
 		interval := length / scenario.Seconds(turn.Reads)
 		repeat(interval/2, interval, func(due time.Time) error {
-			return u.complete(ctx, "turn_read", due, httpTimeout, u.fetch(channelWindow(channel)))
+			return u.complete(ctx, "turn_read", due, httpTimeout, u.fetch(newest(channel, 50)))
 		})
 	}
 	sleepUntil(ctx, start.Add(length.Duration()))

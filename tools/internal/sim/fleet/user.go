@@ -3,10 +3,10 @@ package fleet
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
@@ -53,6 +52,10 @@ type user struct {
 	displaced atomic.Bool
 	// failures counts the reads that failed or were throttled, except for presence polls that were shed.
 	failures atomic.Int64
+	// roots caches the seeded thread roots by channel. The humans of a shard share theirs.
+	roots *sync.Map
+	// lastSent is the user's latest message, unless it is deleted or being edited.
+	lastSent atomic.Pointer[nostr.Event]
 	// The cooldowns are nil unless the user has the desktop app.
 	socketCooldown, httpCooldown *cooldown
 
@@ -61,14 +64,18 @@ type user struct {
 	connected chan struct{} // closed while socket is set
 	// latest is the last message seen, by the result of reactsAsWide.
 	latest map[bool]*nostr.Event
-	roots  map[string][]*nostr.Event // seeded thread roots, by channel
+	// reacted is the last message that the user has reacted to.
+	reacted *nostr.Event
 }
 
 func newUser(r *Fleet, m scenario.Member) *user {
 	key := r.Key(m.Role, m.Index)
 	u := &user{
 		Member: m, run: r, signer: sim.NewLeakySigner(key), self: []string{key.PubKey().String()}, speed: 1,
-		connected: make(chan struct{}), latest: map[bool]*nostr.Event{}, roots: map[string][]*nostr.Event{},
+		connected: make(chan struct{}), latest: map[bool]*nostr.Event{}, roots: &r.roots,
+	}
+	if m.Role == scenario.HotAuthor {
+		u.roots = new(sync.Map)
 	}
 	u.device = &sim.User{Config: r.WebSocket(m.Community, key), Lazy: m.Lazy, SignLogin: u.signer.Sign}
 	if m.Desktop {
@@ -76,7 +83,7 @@ func newUser(r *Fleet, m scenario.Member) *user {
 		u.httpCooldown = new(cooldown)
 	}
 	if m.Role == scenario.Agent {
-		tag, _ := auth.Attest(r.Key(scenario.Human, m.Index), key.PubKey(), "") // valid for any two keys
+		tag, _ := auth.Attest(r.Key(scenario.Human, r.OwnerOf(m)), key.PubKey(), "") // valid for any two keys
 		u.device.Config.AuthTags = nostr.Tags{tag}
 	}
 	cfg := r.HTTP(m.Community, key)
@@ -307,13 +314,18 @@ func (u *user) post(ctx context.Context, op string, due time.Time, event *nostr.
 	})
 }
 
-// send signs event and calls transmit. A chat message gets timed content and is tracked.
+// send signs event and calls transmit. A chat message is tracked, and its content gets a prefix with the time.
 func (u *user) send(event *nostr.Event, due time.Time, transmit func() error) error {
 	event.CreatedAt = time.Now().Unix()
 	timed := event.Kind == nostr.KindChat
 	if timed {
 		// The sender's wait for a connection is part of the message's latency, and not of its delivery.
-		event.Content = u.run.Text(timedPrefix + strconv.FormatInt(time.Now().UnixNano(), 10))
+		stamp := timedPrefix + strconv.FormatInt(time.Now().UnixNano(), 10)
+		if event.Content == "" {
+			event.Content = u.run.Text(stamp)
+		} else {
+			event.Content = stamp + event.Content
+		}
 	} else {
 		// The tag keeps IDs distinct within a second.
 		event.Tags = append(event.Tags, nostr.Tag{"request", strconv.FormatInt(due.UnixNano(), 10)})
@@ -322,8 +334,16 @@ func (u *user) send(event *nostr.Event, due time.Time, transmit func() error) er
 	if timed {
 		return u.run.ledger.publish(event, transmit)
 	}
-	return transmit()
+	err := transmit()
+	if rejected, ok := errors.AsType[*client.RejectedError](err); ok && event.Kind == nostr.KindReaction &&
+		pointlessReaction.MatchString(rejected.Message) {
+		return nil
+	}
+	return err
 }
+
+// pointlessReaction matches the correct answers to a reaction that an earlier run has made, or whose target was deleted.
+var pointlessReaction = regexp.MustCompile(`reaction (already exists|target event not found)`)
 
 // receive handles an event of a channel subscription. live is false if the relay replays it from a cursor.
 func (u *user) receive(in *inbox, frame wire.RelayFrame, live bool) {
@@ -353,83 +373,4 @@ func (u *user) receive(in *inbox, frame wire.RelayFrame, live bool) {
 // reactsAsWide reports whether reactions in a channel count toward the wide activity share.
 func (u *user) reactsAsWide(channel string) bool {
 	return u.run.Population.WideShare != nil && slices.Contains(u.channels[:u.Wide], channel)
-}
-
-// query calls POST /query and does not verify the results.
-func (u *user) query(ctx context.Context, filters ...filter) (events []json.RawMessage, err error) {
-	response, err := u.queryJSON(ctx, filters)
-	if err == nil {
-		err = json.Unmarshal(response, &events)
-	}
-	return events, err
-}
-
-func (u *user) queryJSON(ctx context.Context, filters []filter) ([]byte, error) {
-	if u.httpCooldown.remaining() > 0 {
-		return nil, errPaused
-	}
-	body, err := json.Marshal(filters)
-	if err != nil {
-		return nil, err
-	}
-	response, err := api.QueryEvents.Call(ctx, u.device.HTTP, body)
-	u.httpCooldown.afterResponse(err)
-	return response, err
-}
-
-// fetch returns an action that runs a query and discards the results.
-func (u *user) fetch(filters ...filter) action {
-	return func(ctx context.Context) error {
-		_, err := u.queryJSON(ctx, filters)
-		return err
-	}
-}
-
-// findRoots returns the seeded thread roots in a channel. Unless they are cached, it looks them up
-// as the operation op, which fails if there are none.
-func (u *user) findRoots(ctx context.Context, op, channel, tag string) (roots []*nostr.Event, err error) {
-	u.mu.Lock()
-	roots = u.roots[channel]
-	u.mu.Unlock()
-	if roots != nil {
-		return roots, nil
-	}
-	err = u.try(ctx, op, time.Now(), requestTimeout, func(ctx context.Context) error {
-		// Buzz applies #t after the limit, so the author has to select the roots. It posts nothing else.
-		owner := u.run.Key(scenario.Owner, u.Community).PubKey().String()
-		found, err := u.query(ctx, filter{
-			"kinds": kinds(nostr.KindChat), "authors": []string{owner}, "#h": []string{channel}, "#t": []string{tag},
-			"limit": 100,
-		})
-		for _, raw := range found {
-			if root, err := wire.DecodeEvent(raw, wire.DefaultLimits()); err == nil {
-				roots = append(roots, root)
-			}
-		}
-		if err == nil && roots == nil {
-			return fmt.Errorf("no %s root found; run loadgen seed first", tag)
-		}
-		return err
-	})
-	if err == nil {
-		u.mu.Lock()
-		defer u.mu.Unlock()
-		u.roots[channel] = roots
-	}
-	return roots, err
-}
-
-func channelWindow(channel string) filter {
-	return filter{
-		"kinds": kinds(nostr.KindChat), "#h": []string{channel}, "limit": 50,
-		"top_level": true, "include_aux": true, "include_summaries": true,
-	}
-}
-
-func threadWindow(root *nostr.Event, limit int) filter {
-	channel, _ := root.Channel()
-	return filter{
-		"kinds": kinds(nostr.KindChat), "#h": []string{channel}, "#e": []string{root.ID.String()},
-		"thread_window": true, "limit": limit,
-	}
 }

@@ -17,7 +17,10 @@ const maxStartSpread = 10 * time.Second
 // not be empty.
 func Merge(reports []*Report) (*Report, error) {
 	first := reports[0]
-	merged := &Report{Version: Version, RunID: first.RunID, Workload: first.Workload, ShardCount: first.ShardCount}
+	merged := &Report{
+		Version: Version, RunID: first.RunID, Defaults: first.Defaults, Workload: first.Workload,
+		ShardCount: first.ShardCount,
+	}
 	for _, r := range reports {
 		if r.RunID != first.RunID || r.Workload != first.Workload || r.ShardCount != first.ShardCount {
 			return nil, errors.New("merge reports: their run IDs, settings or shard counts differ")

@@ -33,6 +33,8 @@ const (
 type Report struct {
 	Version int    `json:"version"`
 	RunID   string `json:"run_id"`
+	// Defaults names the set of values for the keys that the scenario omits.
+	Defaults string `json:"defaults"`
 	// Workload is equal for runs with the same settings.
 	Workload   string    `json:"workload"`
 	Shards     []int     `json:"shards"`
@@ -111,6 +113,7 @@ type Op struct {
 	Throttled int64     `json:"throttled"`
 	Pending   int64     `json:"pending,omitempty"`
 	P50       float64   `json:"p50_ms"`
+	P95       float64   `json:"p95_ms"`
 	P99       float64   `json:"p99_ms"`
 	P999      float64   `json:"p999_ms"`
 	Max       float64   `json:"max_ms"`
@@ -165,6 +168,7 @@ func NewHistogram() *hdrhistogram.Histogram { return hdrhistogram.New(1, time.Ho
 func (o *Op) SetLatencies(h *hdrhistogram.Histogram) {
 	ms := func(percentile float64) float64 { return float64(h.ValueAtPercentile(percentile)) / 1000 }
 	o.P50 = ms(50)
+	o.P95 = ms(95)
 	o.P99 = ms(99)
 	o.P999 = ms(99.9)
 	o.Max = ms(100)

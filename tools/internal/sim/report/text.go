@@ -130,6 +130,7 @@ func (r *Report) growthTable(step int) *summary.Table {
 
 // WriteText prints the tables of every step, and a last line with "RESULT" and the totals as JSON.
 func (r *Report) WriteText(w io.Writer) error {
+	fmt.Fprintf(w, "%s, with the defaults of %s\n\n", r.RunID, r.Defaults)
 	for _, s := range r.sections() {
 		fmt.Fprintf(w, "%s: %d lost, %d late, %d duplicated, %d unverified\n",
 			s.Title, s.Lost, s.Late, s.Duplicated, s.Unverified)
@@ -149,13 +150,14 @@ func (r *Report) WriteText(w io.Writer) error {
 	return summary.Print(w, struct {
 		Ops Ops `json:"ops"`
 		Deliveries
-	}{total.Ops, total.Deliveries})
+		Defaults string `json:"defaults"`
+	}{total.Ops, total.Deliveries, r.Defaults})
 }
 
 // Compare prints the differences between the corresponding steps of two runs.
 func Compare(w io.Writer, before, after *Report) {
 	if before.Workload != after.Workload {
-		fmt.Fprintln(w, "warning: the runs have different settings")
+		fmt.Fprintf(w, "warning: the runs have different settings (defaults: %s -> %s)\n", before.Defaults, after.Defaults)
 	}
 	if len(before.Steps) != len(after.Steps) {
 		fmt.Fprintf(w, "warning: the runs completed %d and %d steps\n", len(before.Steps), len(after.Steps))

@@ -18,10 +18,15 @@ import (
 
 var runIDPattern = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,39}$`)
 
+// Parse is [Defaults.Parse] with Apiary's defaults.
+func Parse(name, text string, overrides ...string) (*Scenario, error) {
+	return ApiaryDefaults.Parse(name, text, overrides...)
+}
+
 // Parse decodes and validates a TOML scenario. Each override is a TOML assignment, such as
 // "population.humans=5". Errors start with name and the line number.
-func Parse(name, text string, overrides ...string) (*Scenario, error) {
-	s := defaults()
+func (d Defaults) Parse(name, text string, overrides ...string) (*Scenario, error) {
+	s := d.scenario()
 	p := parser{name: name, positions: map[string]string{}}
 	p.decode(s, text, func(line int) string { return fmt.Sprintf("%s:%d", name, line) })
 	for _, override := range overrides {
@@ -35,6 +40,7 @@ func Parse(name, text string, overrides ...string) (*Scenario, error) {
 		p.checkTarget(s)
 		s.addChannels()
 		p.checkSchedule(s)
+		p.checkSearch(s)
 	}
 	if len(p.errs) > 0 {
 		return nil, errors.Join(p.errs...)
@@ -189,6 +195,18 @@ func (p *parser) checkSchedule(s *Scenario) {
 		previous = step.Users
 		p.checkBurst(s, fmt.Sprintf("ramp[%d].burst", i), step.Burst)
 	}
+}
+
+func (p *parser) checkSearch(s *Scenario) {
+	p.require(s.Corpus.Mode == CorpusLegacy || s.Corpus.Mode == CorpusZipf,
+		"corpus.mode", "must be %q or %q", CorpusLegacy, CorpusZipf)
+	p.require(s.Search.Rate == 0 || s.Search.Weights != SearchWeights{}, "search.weights", "needs a positive weight")
+	p.require(s.Corpus.BulkDays == 0 || s.Shape.MonthMessages == 0,
+		"corpus.bulk_seed_span_days", "cannot be combined with shape.month_messages_per_human")
+	probe := s.Search.Visibility
+	p.require(probe.Timeout >= probe.Poll, "search.visibility.timeout_secs", "must be at least poll_interval_secs")
+	p.require(probe.Rate == 0 || s.Population.Humans > 0,
+		"search.visibility.probes_per_minute", "requires population.humans")
 }
 
 func (p *parser) checkBurst(s *Scenario, key, burst string) {

@@ -19,7 +19,7 @@ import (
 // Role is a type of identity. Each role has its own index range.
 type Role string
 
-// Roles. Owner i seeds community i and is not a simulated client.
+// Roles. An owner seeds channels, and is not a simulated client. Owner i owns community i.
 const (
 	Human     Role = "human"
 	Agent     Role = "agent"
@@ -71,6 +71,21 @@ func (s *Scenario) UUID(parts ...any) string {
 // ChannelID returns a channel's ID, which is unique across communities.
 func (s *Scenario) ChannelID(community, channel int) string {
 	return s.UUID("channel", community, channel)
+}
+
+// Creator returns the key that creates a channel and the roots of its seeded threads, by which clients find those.
+// That is the community's owner for the first channels. A relay limits the channels of one creator.
+func (s *Scenario) Creator(community, channel int) *nostr.SecretKey {
+	const channelsPerCreator = 400
+	return s.Key(Owner, community+channel/channelsPerCreator*s.Shape.Communities)
+}
+
+// OwnerOf returns the index of the human who owns an agent. That human need not be running.
+func (s *Scenario) OwnerOf(agent Member) int {
+	if s.Agent.SharedOwners {
+		return agent.Index % max(1, s.Population.Humans)
+	}
+	return agent.Index
 }
 
 // Rand returns a random sequence for one purpose. It does not depend on the run ID, so runs with
@@ -259,21 +274,6 @@ func (s *Scenario) Rosters() [][][]*Member {
 		}
 	}
 	return rosters
-}
-
-// SearchWords are what humans search for. [Scenario.Text] puts the first three in about 75%, 5% and 0.2% of the
-// messages. The others find English text, such as an imported history.
-var SearchWords = []string{"word1", "word10", "wordzz", "release", "timeout", "release notes"}
-
-// Text pads prefix with words to the scenario's message size.
-func (s *Scenario) Text(prefix string) string {
-	text := []byte(prefix)
-	for len(text) < s.Shape.MessageBytes {
-		// A skewed vocabulary gives the search index both common and rare terms.
-		word := int64(math.Pow(50_000, rand.Float64())) //nolint:gosec // filler text
-		text = strconv.AppendInt(append(text, " word"...), word, 36)
-	}
-	return string(text[:max(len(prefix), s.Shape.MessageBytes)])
 }
 
 // Shard selects the clients that one of Count processes runs.

@@ -14,6 +14,9 @@ import (
 //
 // Numbers must be between 0 and one billion, unless a min or max tag narrows the range.
 type Scenario struct {
+	// Defaults names the set that has filled in the omitted keys.
+	Defaults Defaults `toml:"-"`
+
 	RunID       string      `toml:"run_id"`
 	Target      Target      `toml:"target" json:"-"`
 	Shape       Shape       `toml:"shape"`
@@ -23,6 +26,8 @@ type Scenario struct {
 	Desktop     Desktop     `toml:"desktop"`
 	Web         Web         `toml:"web"`
 	HotThread   HotThread   `toml:"hot_thread"`
+	Corpus      Corpus      `toml:"corpus"`
+	Search      Search      `toml:"search"`
 	NoisyTenant NoisyTenant `toml:"noisy_tenant"`
 	Ramp        []Step      `toml:"ramp"`
 	Abort       Abort       `toml:"abort"`
@@ -66,6 +71,7 @@ type Population struct {
 	Members      int      `toml:"members" json:",omitempty"`
 	Channels     int      `toml:"channels_per_member" min:"1"`
 	ConnectRate  float64  `toml:"connect_rate_per_sec" min:"0.01"`
+	RatePerShard bool     `toml:"connect_rate_per_shard"`
 	Preloaded    bool     `toml:"preloaded"`
 	Timed        float64  `toml:"timed_fraction" max:"1"`
 	WideFraction float64  `toml:"wide_member_fraction" max:"1"`
@@ -84,6 +90,8 @@ type HumanRates struct {
 	Messages        float64 `toml:"messages_per_hour" max:"3600000"`
 	Typing          float64 `toml:"typing_per_hour" max:"3600000"`
 	Reactions       float64 `toml:"reactions_per_hour" max:"3600000"`
+	Edits           float64 `toml:"edits_per_hour" max:"3600000"`
+	Deletes         float64 `toml:"deletes_per_hour" max:"3600000"`
 	Opens           float64 `toml:"opens_per_hour" max:"3600000"`
 	Scrolls         float64 `toml:"scrolls_per_hour" max:"3600000"`
 	Conversations   float64 `toml:"conversations_per_hour" max:"3600000"`
@@ -100,9 +108,12 @@ type HumanRates struct {
 type AgentRates struct {
 	Poll          Seconds `toml:"query_interval_secs"`
 	Messages      float64 `toml:"events_per_hour" max:"3600000"`
+	Edits         float64 `toml:"edits_per_hour" max:"3600000"`
+	Deletes       float64 `toml:"deletes_per_hour" max:"3600000"`
 	Frames        float64 `toml:"observer_frames_per_hour" max:"3600000"`
 	Presence      Seconds `toml:"presence_interval_secs"`
 	Subscriptions bool    `toml:"channel_subscriptions"`
+	SharedOwners  bool    `toml:"shared_owners"`
 	Turn          Turn    `toml:"turn"`
 }
 
@@ -126,13 +137,14 @@ const (
 
 // Desktop describes the humans that behave like the Buzz desktop app.
 type Desktop struct {
-	Fraction float64 `toml:"fraction" max:"1"`
-	Mode     string  `toml:"mode"`
-	Windows  int     `toml:"windows"`
-	Threads  int     `toml:"threads"`
-	Tick     Seconds `toml:"tick_secs" min:"1"`
-	Backstop Seconds `toml:"backstop_secs"`
-	Renewal  Seconds `toml:"renewal_secs"`
+	Fraction      float64 `toml:"fraction" max:"1"`
+	Mode          string  `toml:"mode"`
+	Windows       int     `toml:"windows"`
+	Threads       int     `toml:"threads"`
+	Tick          Seconds `toml:"tick_secs" min:"1"`
+	Backstop      Seconds `toml:"backstop_secs"`
+	Renewal       Seconds `toml:"renewal_secs"`
+	PresencePolls bool    `toml:"presence_polls"`
 }
 
 // Web describes the humans that behave like Apiary's web app.
@@ -178,6 +190,8 @@ const (
 // Abort holds the limits that fail a run.
 type Abort struct {
 	MaxP99           float64 `toml:"max_p99_ms" min:"1"`
+	MaxP95           float64 `toml:"max_p95_ms"`
+	MaxVisibilityP95 float64 `toml:"max_visibility_p95_ms" min:"1"`
 	MaxLag           float64 `toml:"max_generator_lag_ms" min:"1"`
 	MaxErrorRate     float64 `toml:"max_error_rate" max:"1"`
 	DeliveryTimeout  Seconds `toml:"delivery_timeout_secs" min:"1"`
@@ -185,23 +199,6 @@ type Abort struct {
 	// FindCapacity makes overload stop the ramp instead of failing the run. Only the steps with a
 	// MaxDeliveryP99 are measured, so that the other steps can connect the clients.
 	FindCapacity bool `toml:"find_capacity"`
-}
-
-func defaults() *Scenario {
-	return &Scenario{
-		Target:     Target{WSURL: "ws://localhost:3000", OperatorKeyEnv: "LOADGEN_OPERATOR_KEY", ConnectTimeout: 10},
-		Shape:      Shape{Communities: 1, Channels: 10, MessageBytes: 200, SeedConcurrency: 8},
-		Population: Population{Channels: 3, ConnectRate: 20, Timed: 1},
-		Human:      HumanRates{Messages: 10, Typing: 30, Reactions: 5, ReplyFraction: 0.2, Presence: 60, HistoryLimit: 50},
-		Agent: AgentRates{
-			Poll: 10, Messages: 30, Frames: 600, Turn: Turn{Mean: 60, Frame: 1, FrameBytes: 1024, Typing: 3, Reads: 2},
-		},
-		Desktop:     Desktop{Mode: ModeCurrent, Windows: 1, Threads: 1, Tick: 60, Backstop: 600},
-		Web:         Web{Known: 1},
-		HotThread:   HotThread{Replies: 120, Fetches: 120},
-		NoisyTenant: NoisyTenant{Multiplier: 1},
-		Abort:       Abort{MaxP99: 2000, MaxLag: 100, MaxErrorRate: 0.01, DeliveryTimeout: 10},
-	}
 }
 
 // Workload returns a digest of all settings except the run ID and the target.
@@ -217,9 +214,11 @@ func (s *Scenario) DataSet() string {
 	people.Humans = len(s.Humans())
 	people.Members = 0
 	people.ConnectRate = 0
+	people.RatePerShard = false
 	people.Timed = 0
 	return digest([]any{
 		s.RunID, s.Host(0), s.Shape, people, s.mostClients(), s.Human, s.HotThread, s.Desktop.Fraction, s.Web.Fraction,
+		s.Corpus,
 	})
 }
 

@@ -194,6 +194,8 @@ func (s *Server) delete(ctx context.Context, in api.DeletionRequest) (out api.De
 	switch {
 	case err != nil:
 		return out, err
+	case in.Acknowledgement != 0 && in.Acknowledgement != api.DeletionAcknowledgement:
+		return out, fault.New(fault.Invalid, "acknowledgement_version must be 1")
 	case in.RequestID == "":
 		return out, fault.New(fault.Invalid, "request_id is required")
 	case len(in.RequestID) > maxRequestIDBytes || strings.ContainsRune(in.RequestID, 0):
@@ -213,6 +215,7 @@ func (s *Server) delete(ctx context.Context, in api.DeletionRequest) (out api.De
 		out.Stage = "requested"
 		s.WakePurge()
 	}
+	out.Status = out.Stage
 	return out, err
 }
 
