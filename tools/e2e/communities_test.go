@@ -364,6 +364,12 @@ func testDeleteCommunity(t *testing.T, c *e2e.Cluster) {
 	callOperator(t, c, 0, http.StatusOK, http.MethodPost, "/archive", owner)
 	first := callOperator(t, c, 0, http.StatusOK, http.MethodPost, "/delete", request)
 	require.Equal(t, "requested", first["stage"])
+	// Buzz's load generator archives again, acknowledges the deletion, and reads its status.
+	callOperator(t, c, 0, http.StatusNotFound, http.MethodPost, "/archive", owner)
+	acknowledged := strings.TrimSuffix(request, "}") + `,"acknowledgement_version":`
+	callOperator(t, c, 0, http.StatusBadRequest, http.MethodPost, "/delete", acknowledged+"2}")
+	progress := callOperator(t, c, 0, http.StatusOK, http.MethodPost, "/delete", acknowledged+"1}")
+	require.Equal(t, progress["stage"], progress["status"])
 	require.Equal(t, "not_found", callOperator(t, c, 1, http.StatusNotFound, http.MethodPost, "/unarchive", owner)["code"])
 	var last map[string]any
 	jobtest.Eventually(t, func() bool {

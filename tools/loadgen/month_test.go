@@ -3,18 +3,22 @@
 package main
 
 import (
+	"io"
 	"log/slog"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 	"github.com/apiary-relay/apiary/tools/internal/programs"
 	"github.com/apiary-relay/apiary/tools/internal/sim/fixture"
+	"github.com/apiary-relay/apiary/tools/internal/sim/prose"
 	"github.com/apiary-relay/apiary/tools/internal/sim/scenario"
 )
 
@@ -51,6 +55,36 @@ func TestPrepare_GivesPeopleAMonth(t *testing.T) {
 		require.Greater(t, len(page.Threads), 1)
 		require.Greater(t, len(page.Related), 10)
 		_, err = relay.Publish(ctx, sdk.NewMessage(private.Channel, "today"))
+		return err
+	}))
+}
+
+func TestPrepare_SpreadsTheCorpusOverItsDays(t *testing.T) {
+	ctx := t.Context()
+	s, err := (&scenarioFlags{Scenario: "scenarios/search.toml", Set: []string{
+		"population = {humans = 4, agents = 2, channels_per_member = 2, tiers = []}",
+		"shape = {channels_per_community = 2, history_messages_per_channel = 50}", "ramp = [{users = 1, hold_secs = 1}]",
+	}}).parse()
+	require.NoError(t, err)
+	require.NoError(t, local.InTempDir(func(dir string) error {
+		cfg := local.Config{
+			Bin: programs.Bin(t), NATSServer: programs.NATSServer(t), Log: slog.New(slog.DiscardHandler),
+			Data: filepath.Join(dir, "copy"),
+		}
+		require.NoError(t, fixture.Prepare(ctx, s, cfg, dir, io.Discard))
+		cluster, err := local.Start(ctx, cfg)
+		require.NoError(t, err)
+		defer cluster.Close(ctx)
+		s.UseLocal(cluster.Plan.Backends...)
+		relay := sdk.New(s.HTTP(0, s.Key(scenario.Human, 0)))
+		defer relay.Close()
+
+		halfway := time.Now().AddDate(0, 0, -s.Corpus.BulkDays/2).Unix()
+		old, err := relay.Query(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}, Until: &halfway})
+		require.NoError(t, err)
+		require.InDelta(t, 50, len(old), 1)
+		hits, err := relay.Query(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}, Until: &halfway, Search: prose.Hot[0]})
+		require.Greater(t, len(hits), 20)
 		return err
 	}))
 }

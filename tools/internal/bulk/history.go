@@ -120,6 +120,7 @@ func (h *History) end(t *openThread) {
 		return
 	}
 	for key := range t.followers {
-		h.Add("ingest.read_positions channel_id arrived_at seq pubkey root_id", t.Channel, h.last, h.Seq, key[:], t.Root.ID[:])
+		h.Add("ingest.read_positions channel_id arrived_at seq pubkey root_id",
+			t.Channel, h.last, h.Seq, key[:], t.Root.ID[:])
 	}
 }

@@ -135,7 +135,8 @@ func TestImportBuzz_KeepsLaterRestrictions(t *testing.T) {
 	}
 	require.NoError(t, b.publish(buzzHost, "carol", 9, "hello", "h "+uid("lobby")))
 	messages, files, _ := b.reads("alice")
-	require.Subset(t, messages, []string{"in-secret", "in-hidden", "in-config"})
+	require.Subset(t, messages, []string{"in-secret", "in-hidden"})
+	require.NotContains(t, messages, "in-config", "only a filter that names a system channel reads it")
 	require.ElementsMatch(t, []string{"shared", "linked by another", "linked later"}, files)
 	require.NoError(t, b.publish(buzzHost, "alice", 9, "announcement", "h "+uid("news")))
 	require.NotContains(t, b.rows(buzzHost, "ingest.events", "kind"), "45010")

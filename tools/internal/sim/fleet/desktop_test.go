@@ -22,7 +22,7 @@ const (
 
 func TestDesktop_RequestCounts(t *testing.T) {
 	type counts = map[string]int64
-	const profileREQ, channelREQ = "[0,30315,30030]", "40003"
+	const profileREQ, channelREQ = "[0,10100,30177]", "40003"
 	fail, stall := reaction{status: http.StatusServiceUnavailable}, reaction{delay: never}
 	for name, tc := range map[string]struct {
 		relay    *fakeRelay
@@ -47,7 +47,7 @@ func TestDesktop_RequestCounts(t *testing.T) {
 		"reconnect, full replay":     {on(profileREQ, reaction{replay: 500}), reconnect, counts{"profiles": 2, "roster": 1}},
 		"reconnect, missed EOSE":     {on(profileREQ, stall, 1), reconnect, counts{"profiles": 2, "roster": 1}},
 		"reconnect, failed profiles": {on(`"kinds":[0]`, fail, 1), reconnect, counts{"profiles": 2, "emoji": 1}},
-		"reconnect, failed snapshot": {on("read-state", fail, 1), reconnect, counts{"read_state": 2}},
+		"reconnect, failed snapshot": {on("read_state_snapshot", fail, 1), reconnect, counts{"read_state": 2}},
 		"renewal":                    {&fakeRelay{}, renewal, counts{"live_eose": 8, "nip11": 1, "unread": 1, "notices": 1}},
 		"renewal, many": {
 			&fakeRelay{}, renewal + many, counts{"replay_eose": 6, "unread": 2, "notices": 2, "roster": 1},
@@ -55,8 +55,9 @@ func TestDesktop_RequestCounts(t *testing.T) {
 		"renewal, legacy": {
 			&fakeRelay{}, renewal + legacyMode, counts{"roster": 2, "profiles": 2, "metadata": 1, "sidebar": 1},
 		},
-		"ticks":          {&fakeRelay{}, fourTicks, counts{"live_eose": 4, "roster": 1, "unread": 1, "probe": 2}},
-		"presence polls": {&fakeRelay{}, fourTicks, counts{"presence": 4}},
+		"ticks":             {&fakeRelay{}, fourTicks, counts{"live_eose": 4, "roster": 1, "unread": 1, "probe": 2}},
+		"presence polls":    {&fakeRelay{}, fourTicks, counts{"presence": 4}},
+		"no presence polls": {&fakeRelay{}, fourTicks + "desktop.presence_polls = false", counts{"presence": 0}},
 		"preloaded": {
 			&fakeRelay{}, many + "population.preloaded = true", counts{"live_eose": 4, "replay_eose": 0, "window": 0},
 		},
@@ -66,12 +67,12 @@ func TestDesktop_RequestCounts(t *testing.T) {
 		"backstop": {
 			&fakeRelay{}, fourTicks + "desktop.backstop_secs = 30", counts{"live_eose": 5, "roster": 2, "unread": 2},
 		},
-		"failed roster": {on("39002", fail, 1), fourTicks, counts{"roster": 2, "unread": 1}},
+		"failed roster": {on("[39002]", fail, 1), fourTicks, counts{"roster": 2, "unread": 1}},
 		"failed replacement": {
 			on(channelREQ, stall, 2), fourTicks + "desktop.backstop_secs = 30", counts{"live_eose": 6},
 		},
 		"slow read": {
-			on("39002", reaction{delay: 25 * time.Second}, 1), fourTicks + legacyMode, counts{"roster": 3, "unread": 5},
+			on("[39002]", reaction{delay: 25 * time.Second}, 1), fourTicks + legacyMode, counts{"roster": 3, "unread": 5},
 		},
 		"recorded start": {
 			&fakeRelay{}, recorded + brief, counts{"live_eose": 30, "replay_eose": 13, "channel_list": 5, "inbox": 4},
@@ -80,7 +81,7 @@ func TestDesktop_RequestCounts(t *testing.T) {
 			&fakeRelay{}, recorded + "population.preloaded = true\nramp = [{users = 1, hold_secs = 120}]",
 			counts{"live_eose": 30, "replay_eose": 4, "channel_list": 10, "inbox": 16},
 		},
-		"unanswered probe": {on(`44101],"limit":0`, stall, 1), fourTicks, counts{"live_eose": 8}},
+		"unanswered probe": {on(`[44100],"limit":0`, stall, 1), fourTicks, counts{"live_eose": 8}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ops, got := tc.relay.run(t, desktopApp, lenient, tc.settings).Total().Ops, counts{}
@@ -108,7 +109,7 @@ func TestDesktop_ResumesWithOverlap(t *testing.T) {
 		r := relay.run(t, desktopApp,
 			fmt.Sprintf("ramp = [{users = 0.5, hold_secs = %d}, {users = 1, hold_secs = 1, reconnect_all = true}]", hold))
 		requests := relay.matching("40003")
-		require.NotContains(t, requests[0], "since")
+		require.Contains(t, requests[0], fmt.Sprintf(`"since":%d`, r.Started.Unix()-300))
 		require.Contains(t, requests[len(requests)-1], fmt.Sprintf(`"since":%d`, r.Started.Unix()+offset))
 	}
 }

@@ -315,7 +315,8 @@ func (h *human) load(ctx context.Context, s *socket) bool {
 
 // notices returns a live-only filter for the user's membership notices, and for other kinds that are addressed to them.
 func (u *user) notices(others ...nostr.Kind) filter {
-	return filter{"kinds": append(kinds(nostr.KindMemberAdded, nostr.KindMemberRemoved), others...), "#p": u.self, "limit": 0}
+	all := append(kinds(nostr.KindMemberAdded, nostr.KindMemberRemoved), others...)
+	return filter{"kinds": all, "#p": u.self, "limit": 0}
 }
 
 func liveOnly(channels []string, k ...nostr.Kind) *subscription {

@@ -155,7 +155,8 @@ func (r *reader) read(op string, due time.Time) error {
 	case readRoster:
 		return r.roster(due)
 	case readMetadata:
-		return r.inChunks(op, due, filter{"kinds": kinds(nostr.KindChannelMetadata)}, "#d", slices.Chunk(u.channels, pageSize))
+		metadata := filter{"kinds": kinds(nostr.KindChannelMetadata)}
+		return r.inChunks(op, due, metadata, "#d", slices.Chunk(u.channels, pageSize))
 	case readProfiles:
 		return r.inChunks(op, due, filter{"kinds": kinds(nostr.KindMetadata)}, "authors", slices.Chunk(r.authors, pageSize))
 	case readUnread:

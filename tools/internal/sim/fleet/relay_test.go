@@ -54,11 +54,13 @@ type fakeRelay struct {
 	react func(request string) reaction
 	// copies returns the delay of each copy of the nth delivery.
 	copies func(n int) []time.Duration
+	// answer returns the events that POST /query finds.
+	answer func(filters string) []*nostr.Event
 
 	ctx        context.Context
 	conns      chan net.Conn
 	mu         sync.Mutex
-	subs       map[fakeSub]nostr.Filter
+	subs       map[fakeSub][]nostr.Filter
 	deliveries int
 	requests   []string
 }
@@ -88,7 +90,7 @@ func (f *fakeRelay) serve(t *testing.T, settings []string, test func(context.Con
 	s, err := scenario.Parse("idle", idle, settings...)
 	require.NoError(t, err)
 	synctest.Test(t, func(t *testing.T) {
-		f.ctx, f.conns, f.subs = t.Context(), make(chan net.Conn, 100), map[fakeSub]nostr.Filter{}
+		f.ctx, f.conns, f.subs = t.Context(), make(chan net.Conn, 100), map[fakeSub][]nostr.Filter{}
 		server := &http.Server{Handler: f}
 		go server.Serve(f)
 		t.Cleanup(func() { server.Close() })
@@ -151,6 +153,18 @@ func (f *fakeRelay) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	case strings.Contains(string(body), "top_level"):
 		bounds := nostr.Event{Content: `{"has_more":true,"next_cursor":{"created_at":7,"id":"older"}}`}
 		fmt.Fprintf(w, "[%s]", bounds.AppendJSON(nil))
+	case req.URL.Path == "/events":
+		fmt.Fprint(w, `{"accepted":true}`)
+	case req.URL.Path == "/count":
+		fmt.Fprint(w, `{"count":0}`)
+	case f.answer != nil:
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		var events []string
+		for _, event := range f.answer(string(body)) {
+			events = append(events, string(event.AppendJSON(nil)))
+		}
+		fmt.Fprintf(w, "[%s]", strings.Join(events, ","))
 	default:
 		fmt.Fprint(w, "[]")
 	}
@@ -175,7 +189,10 @@ func (f *fakeRelay) serveSocket(conn *websocket.Conn) {
 				f.send(conn, 0, wire.AppendClosed(nil, sub.id, r.reject))
 				break
 			}
-			f.subs[sub], _ = wire.DecodeFilter(parts[2], wire.DefaultLimits())
+			for _, raw := range parts[2:] {
+				filter, _ := wire.DecodeFilter(raw, wire.DefaultLimits())
+				f.subs[sub] = append(f.subs[sub], filter)
+			}
 			stored := slices.Repeat([][]byte{wire.AppendEvent(nil, sub.id, new(nostr.Event).AppendJSON(nil))}, r.replay)
 			stored = append(stored, wire.AppendEOSE(nil, sub.id))
 			if strings.Contains(string(parts[2]), `"cursor"`) {
@@ -199,8 +216,8 @@ func (f *fakeRelay) serveSocket(conn *websocket.Conn) {
 }
 
 func (f *fakeRelay) broadcast(event *nostr.Event) {
-	for sub, filter := range f.subs {
-		if !filter.Match(event) {
+	for sub, filters := range f.subs {
+		if !slices.ContainsFunc(filters, func(filter nostr.Filter) bool { return filter.Match(event) }) {
 			continue
 		}
 		delays := []time.Duration{0}

@@ -19,6 +19,8 @@ const (
 	brief    = "ramp = [{users = 1, hold_secs = 5}]"
 	polling  = "population = {humans = 0, agents = 1}\nagent.query_interval_secs = 1"
 	lenient  = "abort = {max_p99_ms = 1e6, max_error_rate = 1}\n"
+	// emojiRead matches one of the reads of a desktop app's start.
+	emojiRead = `/query[{"#d":["buzz:custom-emoji"]`
 	// oneRoom has ten humans in one channel.
 	oneRoom = "population = {humans = 10, channels_per_member = 1}\nshape.channels_per_community = 1\n" +
 		"human.messages_per_hour = 720"
@@ -110,7 +112,7 @@ func TestRun_DeliveryExcludesTheSendersWait(t *testing.T) {
 }
 
 func TestFleet_VisitFailsIfAReadFails(t *testing.T) {
-	relay := on("[30030]", reaction{status: http.StatusServiceUnavailable}, 1)
+	relay := on(emojiRead, reaction{status: http.StatusServiceUnavailable}, 1)
 	relay.serve(t, nil, func(ctx context.Context, s *scenario.Scenario) {
 		f := Start(ctx, s, Options{})
 		defer f.Stop()
@@ -131,6 +133,9 @@ func TestRun_AbortRules(t *testing.T) {
 		"delivery target": {
 			&fakeRelay{copies: func(int) []time.Duration { return []time.Duration{time.Second} }},
 			chatty + "\nramp = [{users = 1, hold_secs = 20, max_delivery_p99_ms = 250}]", "above the step's maximum",
+		},
+		"slow at p95": {
+			on("EVENT", reaction{delay: time.Second}), chatty + "\nabort.max_p95_ms = 800", "message p95",
 		},
 		"login deferred":        {on("AUTH", reaction{reject: "rate-limited: busy; retry in 2s"}, 1), "", ""},
 		"error rate":            {on("EVENT", reaction{reject: "error: no"}, 1), chatty, "message failed 1 of"},
@@ -213,7 +218,7 @@ func TestRun_Deadlines(t *testing.T) {
 		"subscribe_eose": {"REQ", "", 10},
 		"message":        {"EVENT", chatty, 30},
 		"history":        {`"limit":50`, "", 30},
-		"desktop_emoji":  {"[30030]", desktopApp, 30},
+		"desktop_emoji":  {emojiRead, desktopApp, 30},
 		"agent_poll":     {"/query", polling, 60},
 	} {
 		t.Run(op, func(t *testing.T) {
@@ -244,7 +249,7 @@ func TestRun_Shutdown(t *testing.T) {
 		"canceled history": {on(`"limit":50`, stall), lenient, "history", "unfinished at stop", canceled, 1},
 		"canceled request": {on("/query", stall, 1), lenient + polling, "agent_poll", "unfinished at stop", canceled, 1},
 		"abandoned EOSE":   {on("REQ", stall), "", "subscribe_eose", "", "", 0},
-		"abandoned read":   {on("[30030]", stall), desktopApp, "desktop_emoji", "", "", 0},
+		"abandoned read":   {on(emojiRead, stall), desktopApp, "desktop_emoji", "", "", 0},
 		"abandoned lookup": {on("/query", stall), replying, "http_query", "", "", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -290,7 +295,7 @@ func TestRun_InterruptKeepsResults(t *testing.T) {
 }
 
 func TestRun_MeasuresStormRecovery(t *testing.T) {
-	r := on("[30030]", reaction{delay: 4 * time.Second}).run(t, desktopApp, legacyMode, "abort.max_p99_ms = 9000",
+	r := on(emojiRead, reaction{delay: 4 * time.Second}).run(t, desktopApp, legacyMode, "abort.max_p99_ms = 9000",
 		"ramp = [{users = 2, hold_secs = 9}, {users = 3, hold_secs = 9, reconnect_all = true}]")
 	require.NoError(t, r.Err())
 	require.EqualValues(t, 3, r.Steps[1].Ops["storm_recovery"].Count)
@@ -298,7 +303,7 @@ func TestRun_MeasuresStormRecovery(t *testing.T) {
 }
 
 func TestRun_RejectedReadsAreNotARecovery(t *testing.T) {
-	relay := on("[30030]", reaction{delay: time.Second, status: http.StatusServiceUnavailable}, 2)
+	relay := on(emojiRead, reaction{delay: time.Second, status: http.StatusServiceUnavailable}, 2)
 	recovery := relay.run(t, desktopApp, legacyMode, reconnect).Total().Ops["storm_recovery"]
 	require.EqualValues(t, 1, recovery.Errors)
 	require.InEpsilon(t, 1000, recovery.Max, 0.01)
@@ -310,7 +315,7 @@ func TestRun_FailsStormThatShedsReadsOfAllClients(t *testing.T) {
 	for i := range 5 * clients {
 		allButFirst = append(allButFirst, i+2)
 	}
-	r := on("[30030]", reaction{status: http.StatusServiceUnavailable}, allButFirst...).run(t, desktopApp, legacyMode,
+	r := on(emojiRead, reaction{status: http.StatusServiceUnavailable}, allButFirst...).run(t, desktopApp, legacyMode,
 		"abort.tolerate_overload = true",
 		"ramp = [{users = 19, hold_secs = 9}, {users = 20, hold_secs = 9, reconnect_all = true}]")
 	recovery := r.Total().Ops["storm_recovery"]
@@ -382,7 +387,8 @@ func TestRun_AgentsWorkInTurns(t *testing.T) {
 	require.InEpsilon(t, 30*turns, ops["observer_frame"].Count, 0.25)
 	require.InEpsilon(t, 10*turns, ops["typing"].Count, 0.25)
 	require.InEpsilon(t, 60, ops["presence"].Count, 0.5)
-	require.EqualValues(t, 3, ops["subscribe_eose"].Count)
+	require.InEpsilon(t, 4*turns, ops["turn_context"].Count, 0.1)
+	require.EqualValues(t, 4, ops["subscribe_eose"].Count)
 }
 
 func TestRun_CountsOnlyTypingAndPresenceAsShed(t *testing.T) {

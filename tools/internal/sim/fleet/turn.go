@@ -93,7 +93,8 @@ func (u *user) turnRead(ctx context.Context, op string, filters ...filter) (even
 func (u *user) readThread(ctx context.Context, channel string, root nostr.ID) {
 	ids := []string{root.String()}
 	replies := newest(channel, contextReplies+1).With("#e", ids)
-	found, _ := u.turnRead(ctx, "turn_context", filter{"ids": ids}, replies, replies.With("authors", u.self).With("limit", 1))
+	own := replies.With("authors", u.self).With("limit", 1)
+	found, _ := u.turnRead(ctx, "turn_context", filter{"ids": ids}, replies, own)
 	distinct := map[nostr.ID]bool{}
 	for _, event := range found {
 		distinct[event.ID] = true

@@ -342,7 +342,7 @@ func (u *user) send(event *nostr.Event, due time.Time, transmit func() error) er
 	return err
 }
 
-// pointlessReaction matches the correct answers to a reaction that an earlier run has made, or whose target was deleted.
+// pointlessReaction matches the refusal of a reaction that an earlier run has made, or whose target was deleted.
 var pointlessReaction = regexp.MustCompile(`reaction (already exists|target event not found)`)
 
 // receive handles an event of a channel subscription. live is false if the relay replays it from a cursor.

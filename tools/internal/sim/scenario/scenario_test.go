@@ -36,6 +36,9 @@ func TestParse_ReportsLineAndReason(t *testing.T) {
 		{"[shape]\nthread_depth = 101", "8: shape.thread_depth must be at most 100"},
 		{"[shape]\ncommunities = 2", "8: shape.communities above 1 requires {i}"},
 		{"[human]\npresence_interval_secs = 0.5", "8: human.presence_interval_secs must be at least 1"},
+		{"[corpus]\nmode = 'lorem'", "8: corpus.mode must be"},
+		{"[corpus]\nseed_span_secs = 900", "8: corpus.seed_span_secs must be at most 840"},
+		{"[search.visibility]\ntimeout_secs = 0.5", "8: search.visibility.timeout_secs must be at least"},
 		{"[desktop]\nmode = 'new'", "8: desktop.mode must be"},
 		{"[[ramp]]\nhold_secs = 1\nusers = 0.5", "9: ramp[1].users must be positive and at least 1"},
 		{"[[ramp]]\nhold_secs = 1\nusers = 1\nburst = 'noon'", "10: ramp[1].burst must be"},
@@ -57,6 +60,38 @@ func TestParse_ReportsLineAndReason(t *testing.T) {
 func TestParse_OverrideReplacesList(t *testing.T) {
 	s := parse(t, "ramp=[{users=2,hold_secs=2,reconnect_all=true}]", "ramp=[{users=3,hold_secs=4}]")
 	require.Equal(t, []Step{{Users: 3, Hold: 4}}, s.Ramp)
+}
+
+func TestParse_FillsOnlyOmittedKeysFromTheDefaults(t *testing.T) {
+	ours := parse(t, "human.typing_per_hour = 7")
+	theirs, err := BuzzDefaults.Parse("s.toml", minimal, "human.typing_per_hour = 7")
+	require.NoError(t, err)
+	require.Equal(t, []float64{10, 7, 1, 7},
+		[]float64{ours.Human.Messages, ours.Human.Typing, theirs.Human.Messages, theirs.Human.Typing})
+	require.Equal(t, []int{13, 3}, []int{ours.OwnerOf(Member{Index: 13}), theirs.OwnerOf(Member{Index: 13})})
+	random := Member{}.Rand("age")
+	require.Equal(t, HistoryAge, ours.Corpus.SeededAge(random))
+	require.Zero(t, theirs.Corpus.SeededAge(random))
+}
+
+func TestCompose_ReachesTheAverageSize(t *testing.T) {
+	for _, share := range []string{"0", "0.58", "1"} {
+		s := parse(t, "corpus = {mode = 'zipf', avg_bytes = 1500, agent_share = "+share+"}")
+		random := Member{}.Rand("text")
+		size := 0
+		for range 2000 {
+			role, _ := s.PickAuthor(nil, random)
+			size += len(s.Compose("", role, random))
+		}
+		require.InEpsilon(t, 1500, size/2000, 0.06, share)
+	}
+}
+
+func TestCreator_StaysWithinTheLimitOfOneMember(t *testing.T) {
+	s := parse(t, "shape.communities = 2", `target.community_host_template = "{i}.localhost"`)
+	require.Equal(t, s.Key(Owner, 1).Hex(), s.Creator(1, 0).Hex())
+	require.NotEqual(t, s.Creator(0, 0).Hex(), s.Creator(0, 500).Hex())
+	require.NotEqual(t, s.Creator(1, 0).Hex(), s.Creator(0, 500).Hex())
 }
 
 func TestParse_AcceptsBundledScenarios(t *testing.T) {

@@ -16,7 +16,8 @@ CREATE TABLE community_bans (
 );
 CREATE TABLE channels (
     community_id community, id uuid, name text, channel_type text, visibility text, description text, topic text,
-    purpose text, archived_at timestamptz, deleted_at timestamptz, ttl_seconds integer, ttl_deadline timestamptz
+    purpose text, archived_at timestamptz, deleted_at timestamptz, ttl_seconds integer, ttl_deadline timestamptz,
+    created_by bytea DEFAULT sha256('creator'), created_at timestamptz DEFAULT '2026-01-01'
 );
 CREATE TABLE channel_members (
     community_id community, channel_id uuid, pubkey bytea, role text, invited_by bytea,

@@ -32,6 +32,10 @@ LANGUAGE sql AS $$
     INSERT INTO events (id, pubkey, created_at, kind, tags, content, channel_id)
     VALUES (key(content), key(author), now(), kind, tags, content, uid(channel))
 $$;
+CREATE PROCEDURE govern(document text, rules jsonb) LANGUAGE sql AS $$
+    INSERT INTO audit_log (action, detail) VALUES ('governance_changed', jsonb_build_object('document', document,
+        'state', jsonb_build_object('content', jsonb_build_object('body', jsonb_build_object('rules', rules))::text)))
+$$;
 CREATE FUNCTION h(channel text) RETURNS jsonb LANGUAGE sql
 RETURN jsonb_build_array(jsonb_build_array('h', uid(channel)));
 INSERT INTO relay_members (pubkey, role) VALUES (hex('ann'), 'owner');
@@ -63,7 +67,7 @@ func newSource(t *testing.T) *pgx.Conn {
 	conn, err := pgx.Connect(t.Context(), pgtest.Empty(t))
 	require.NoError(t, err)
 	t.Cleanup(func() { conn.Close(context.WithoutCancel(t.Context())) })
-	for _, name := range []string{"buzz.sql", "buzz_later.sql"} {
+	for _, name := range []string{"buzz.sql", "buzz_later.sql", "buzz_today.sql"} {
 		script, err := os.ReadFile("../../../cmd/apiary/testdata/" + name)
 		require.NoError(t, err)
 		_, err = conn.Exec(t.Context(), string(script))
@@ -101,6 +105,11 @@ func TestInspect_StopsAtRulesThatItCannotKeep(t *testing.T) {
 		{change: `UPDATE communities SET archived_at = now()`, want: "is archived in Buzz"},
 		{change: `UPDATE communities SET requires_nip_fi = true`, want: "a member's key would be enough"},
 		{change: `INSERT INTO community_nip_fi_issuers (issuer) VALUES ('a')`, want: "would admit any key", open: true},
+		{change: `UPDATE communities SET nip_fi_allowlist_enabled = true`, want: "or an allowlist"},
+		{change: `UPDATE channels SET admin_adds = true, visibility = 'private'`, want: "--buzz.waive admin_adds"},
+		{change: announce + `UPDATE channels SET admin_adds = true`, want: `access to the channels "ops"`},
+		{change: announce + `UPDATE channel_members SET role = 'member'`, want: "--buzz.waive git_announcer"},
+		{change: announce + `CALL govern('floor', '[{}]')`, want: "--buzz.waive git_rules"},
 		{change: `DELETE FROM events`, want: "nothing to import"},
 		{change: `CREATE TABLE blocks AS SELECT key('ann') AS pubkey`, want: "restrict access: blocks;"},
 		{change: `ALTER TABLE channels ADD hidden boolean`, want: "restrict access: channels.hidden;"},
@@ -144,6 +153,21 @@ func TestInspect_GrantsOnlyWhatBuzzDoes(t *testing.T) {
 		"unlisted":        {`UPDATE channels SET unlisted = true`, `["private"]`, `["restricted"]`},
 		"guest":           {`UPDATE channel_members SET role = 'guest'`, "+channel members", "-channel members"},
 		"join role":       {`UPDATE channels SET join_role = 'guest'`, `["join_role","guest"]`, `["closed"]`},
+		"writer":          {`UPDATE channel_members SET role = 'writer'`, "every role here can read", "+channel members"},
+		"group":           {`UPDATE channels SET channel_type = 'group'`, "one of Buzz's groups", "+channels"},
+		"system":          {`UPDATE channels SET channel_type = 'system'`, `["t","system"]`, `["private"]`},
+		"admin adds": {
+			`UPDATE channels SET admin_adds = true`, `["closed"],["restricted"],["join_role","guest"]`, `["private"]`,
+		},
+		"labels":           {`UPDATE channels SET labels = '{a,group}'`, `["t","stream"],["t","a"],["P"`, `"group"`},
+		"default":          {`UPDATE channels SET auto_join = true`, "+default channels", "-default"},
+		"closed default":   {`UPDATE channels SET auto_join = true, admin_adds = true`, "+channels", "default"},
+		"unlisted default": {`UPDATE channels SET auto_join = true, unlisted = true`, "-default channels", "+default"},
+		"endless invite":   {invite + `UPDATE relay_invites SET expires_at = NULL`, "+invites", "-invites"},
+		"moved repository": {
+			announce + `UPDATE git_repo_names SET channel_id = uid('x')`, "another channel", "+repositories",
+		},
+		"lifted rules":    {announce + `CALL govern('floor', '[{}]'); CALL govern('floor', '[]')`, "+repositories", "-repo"},
 		"invite":          {invite, "+invites", "-invites"},
 		"revoked invite":  {invite + `UPDATE relay_invites SET revoked_at = now()`, "it was revoked", "+invites"},
 		"paused invite":   {invite + timeOut, "banned or timed out", "+invites"},
@@ -206,6 +230,8 @@ func TestRun_ShowsNothingToNewReaders(t *testing.T) {
 		{post + eraseAnn, "its author was deleted"},
 		{`CALL post('ann', 8999, NULL, '[]')`, "does not know who may read kind 8999"},
 		{`CALL post('ann', 1, 'ops', '[]')`, "would be readable outside"},
+		{announce + `UPDATE git_repo_names SET channel_id = uid('x')`, "not have the readers of its repository"},
+		{`CALL post('ann', 30360, NULL, '[]')`, "no longer scheduled"},
 		{define + `DELETE FROM workflows`, "the workflow was deleted"},
 		{`CALL post('ann', 9, 'ops', h('ops'), 'gone'); UPDATE events SET deleted_at = now() WHERE kind = 9;
 CALL post('ann', 7, 'ops', jsonb_build_array(jsonb_build_array('e', hex('gone'))))`, "refers to a deleted message"},

@@ -74,7 +74,8 @@ func (im *copier) addRepository(name string, repo *repository) {
 		return
 	}
 	repo.imported = true
-	s.add(&record{Type: repositoryRecord, Id: name, User: repo.owner[:], Events: [][]byte{repo.announcement.AppendJSON(nil)}})
+	events := [][]byte{repo.announcement.AppendJSON(nil)}
+	s.add(&record{Type: repositoryRecord, Id: name, User: repo.owner[:], Events: events})
 	if channelName, ok := s.adminAdds[h]; ok { // a guest can fetch
 		s.cannotEnforce(adminAdds, channelName)
 	}
