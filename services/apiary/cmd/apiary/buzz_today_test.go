@@ -160,6 +160,7 @@ func TestImportBuzz_SendsScheduledMessagesAfterTheFinalRun(t *testing.T) {
 	b.move("--final")
 	jobtest.Eventually(t, func() bool { return len(b.query("carol", 9, "lobby")) > 0 }, time.Minute, 100*time.Millisecond)
 	require.Empty(t, b.move("--final"))
+	require.Empty(t, b.move())
 	messages, _, _ := b.reads("carol")
 	require.Equal(t, []string{"due"}, messages)
 	require.Len(t, b.query("bob", 30360, ""), 1)

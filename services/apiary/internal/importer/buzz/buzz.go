@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/config"
 	"github.com/apiary-relay/apiary/pkg/platform/objstore"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
+	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/importer"
 )
@@ -236,7 +237,7 @@ func (im *copier) checkReaders(ctx context.Context) error {
 func (im *copier) revoke(ctx context.Context) error {
 	// Memberships go first, so that no removal makes the relay appoint a channel's successor.
 	if err := im.records.remove(ctx, im.state.records, channelRecord, channelMemberRecord, memberRecord,
-		inviteRecord, repositoryRecord, scheduledRecord); err != nil {
+		inviteRecord, repositoryRecord); err != nil {
 		return err
 	}
 	return im.records.put(ctx, im.state.records, agentRecord, banRecord, timeoutRecord)
@@ -254,10 +255,14 @@ func (im *copier) grant(ctx context.Context) error {
 
 // applyEvents applies the records that need a stored event.
 func (im *copier) applyEvents(ctx context.Context) error {
-	if err := im.records.remove(ctx, im.state.records, workflowRecord, pinRecord); err != nil {
+	complete := []importerv1.RecordType{workflowRecord, pinRecord}
+	if im.Final { // other runs have no records of scheduled messages, and must not cancel those of an earlier run
+		complete = append(complete, scheduledRecord)
+	}
+	if err := im.records.remove(ctx, im.state.records, complete...); err != nil {
 		return err
 	}
-	return im.records.put(ctx, im.state.records, workflowRecord, pinRecord, scheduledRecord)
+	return im.records.put(ctx, im.state.records, complete...)
 }
 
 // advise tells the operator what is left to do.
