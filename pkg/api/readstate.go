@@ -15,12 +15,13 @@ var (
 	// GetHistory returns a page of a timeline in arrival order.
 	GetHistory = define[HistoryRequest, HistoryPage](Route{
 		Pattern: "POST /api/history", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesRead},
-		MaxBody: 4 << 10, ReadOnly: true,
+		MaxBody: 4 << 10, ReadOnly: true, Compress: true,
 	})
 	// GetUnread summarizes what the caller has not read. For an agent's turn in a conversation of two, it
 	// summarizes what the other person has not read in the turn's channels.
 	GetUnread = define[UnreadQuery, UnreadSummary](Route{
 		Pattern: "GET /api/unread", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesRead},
+		Compress: true,
 	})
 	// MarkRead moves read positions, and skips marks that refer to anything missing or hidden. An API token
 	// also needs the scope messages:read.
@@ -219,6 +220,9 @@ type HistoryPage struct {
 
 // ChannelStatus is what a client shows around a channel's messages.
 type ChannelStatus struct {
+	// Version changes when the channel's history does so without an event, as by an erasure, an expiry, a restore
+	// or a failover. Rows that were loaded under another version must be fetched again. Only compare it for equality.
+	Version string `json:"version,omitempty"`
 	// Role is the caller's role in the channel. It is absent for a non-member.
 	Role string `json:"role,omitempty"`
 	// StandsIn is true if the caller has an owner's powers, because the channel has no owner.

@@ -27,6 +27,9 @@ type Filter struct {
 	Search string
 	// Graph requests a traversal instead of events. It can be combined only with Limit.
 	Graph *Graph
+	// Mentions makes a filter without #h match the live events of every channel that its reader can read. It needs
+	// a #p condition that has only the reader's keys. Match ignores it.
+	Mentions bool
 	// MatchesNothing is set if any list was present but empty.
 	MatchesNothing bool
 }
@@ -138,6 +141,10 @@ func (f *Filter) AppendJSON(dst []byte) []byte {
 	if f.Search != "" {
 		key("search")
 		dst = AppendString(dst, f.Search)
+	}
+	if f.Mentions {
+		key("mentions")
+		dst = append(dst, "true"...)
 	}
 	if g := f.Graph; g != nil {
 		key("_graph")

@@ -74,6 +74,8 @@ const (
 	KindTyping                   Kind = 20002 // typing indicator
 	KindAgentPresence            Kind = 20003 // presence of the author's agents
 	KindReadPositions            Kind = 20078 // notice that a user's read positions moved, signed by the relay
+	KindNotificationsChanged     Kind = 20079 // notice that a user's notification settings changed, signed by the relay
+	KindHistoryChanged           Kind = 20080 // notice that a channel's history changed, signed by the relay
 	KindLiveGiftWrap             Kind = 21059 // NIP-59 ephemeral gift wrap
 	KindAuth                     Kind = 22242 // NIP-42 client authentication
 	KindPairing                  Kind = 24134 // NIP-AB device pairing

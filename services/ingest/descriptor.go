@@ -42,6 +42,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			},
 			"workflow": {
 				ingestv1.IdentityService_ClaimByEmail_FullMethodName,
+				ingestv1.RelayService_AnnounceNotifications_FullMethodName,
 				ingestv1.RelayService_PublishAsRelay_FullMethodName,
 				ingestv1.RelayService_ResolveMentions_FullMethodName,
 				ingestv1.RelayService_TranslateSlackIDs_FullMethodName,

@@ -164,6 +164,7 @@ type Service struct {
 	vanished  lifecycle.Trigger   // a vanish request needs background cleanup
 	erased    lifecycle.Trigger   // a person was erased, so the log must be searched for copies
 	deleted   lifecycle.Trigger   // a community deletion was requested
+	rewritten lifecycle.Trigger   // the history of a channel has changed without an event
 	regrouped lifecycle.Trigger   // channels wait for changes of their groups
 	replicaID string              // identifies this process in purge leases
 
@@ -207,6 +208,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		erased:     lifecycle.NewTrigger(),
 		deleted:    lifecycle.NewTrigger(),
 		regrouped:  lifecycle.NewTrigger(),
+		rewritten:  lifecycle.NewTrigger(),
 		replicaID:  rand.Text(),
 	}
 	key, err := cfg.relayKey()
@@ -249,7 +251,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if s.handler, err = s.buildHandler(deps); err != nil {
 		return nil, err
 	}
-	relay := &relayServer{service: s, key: key}
+	marks := &reads.Server{DB: s.store, Bus: deps.Bus, Key: key, Now: s.now, Moved: x.readMarks, Log: s.sampledLog}
+	relay := &relayServer{service: s, key: key, devices: marks}
 	s.register = func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
 		ingestv1.RegisterRelayServiceServer(r, relay)
@@ -263,9 +266,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterHuddleServiceServer(r, s.huddles)
 		ingestv1.RegisterAgentServiceServer(r, &membership.AgentServer{Store: s.members, MaxAgents: cfg.AgentsPerOwner})
 		ingestv1.RegisterTokenServiceServer(r, s.entrust)
-		ingestv1.RegisterReadServiceServer(r, &reads.Server{
-			DB: s.store, Bus: deps.Bus, Key: key, Now: s.now, Moved: x.readMarks, Log: s.sampledLog,
-		})
+		ingestv1.RegisterReadServiceServer(r, marks)
 		ingestv1.RegisterOverlayServiceServer(r, relaykey.NewOverlays(s.store, key, deps.KeysCurrent, deps.Now))
 	}
 	if err := x.observePublisher(deps.Meter, s.publisher); err != nil {

@@ -104,6 +104,7 @@ func (s *Service) jobs() []lifecycle.Job {
 			Name: "vanished-users", Interval: 10 * time.Minute, Wake: s.vanished.Fired,
 			Step: lifecycle.UntilEmpty(vanishPage, s.store.SweepVanished),
 		},
+		{Name: "history-notices", Interval: time.Minute, Wake: s.rewritten.Fired, Step: s.store.AnnounceChanges},
 		{
 			Name: "erased-copies", Interval: time.Minute, Wake: s.erased.Fired,
 			Step: lifecycle.UntilEmpty(erasurePage, s.personalData.SweepCopies),

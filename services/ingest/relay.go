@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/text/mrkdwn"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/automation/bots"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/reads"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/signer"
@@ -35,6 +36,7 @@ type relayServer struct {
 
 	service *Service
 	key     *nostr.SecretKey // nil if none is configured
+	devices *reads.Server
 }
 
 // relayItem implements commit.Item.
@@ -171,6 +173,18 @@ func (r *relayServer) PublishRepositoryState(
 ) (*ingestv1.PublishRepositoryStateResponse, error) {
 	return &ingestv1.PublishRepositoryStateResponse{},
 		r.service.repos.PublishState(ctx, tenant.ID(req.GetCommunity()), req.GetName())
+}
+
+// AnnounceNotifications implements ingestv1.RelayServiceServer.
+func (r *relayServer) AnnounceNotifications(
+	ctx context.Context, req *ingestv1.AnnounceNotificationsRequest,
+) (*ingestv1.AnnounceNotificationsResponse, error) {
+	if req.GetCommunity() <= 0 || len(req.GetPubkey()) != len(nostr.PubKey{}) {
+		return nil, fault.New(fault.Invalid, "need a community and the key of a user")
+	}
+	user := nostr.PubKey(req.GetPubkey())
+	err := r.devices.Tell(ctx, tenant.ID(req.GetCommunity()), user, nostr.KindNotificationsChanged, "")
+	return &ingestv1.AnnounceNotificationsResponse{}, txn.RPCError(err, "announce notification settings")
 }
 
 // prepare signs and validates a draft, and stores the result in it.

@@ -55,7 +55,9 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 		},
 		OnRevoke: func(ctx context.Context, r txn.Revocation) { _ = s.announce(ctx, r) }, // announce logs failures
 		OnRoster: s.announceRoster,
-		Meter:    meter,
+
+		OnHistoryChange: s.rewritten.Fire,
+		Meter:           meter,
 	})
 	s.channels = channel.New(s.store,
 		channel.Quota{Member: s.cfg.ChannelsPerMember, Community: s.cfg.ChannelsPerCommunity})

@@ -7,6 +7,8 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -15,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/rpc"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/hll"
+	"github.com/apiary-relay/apiary/services/search/internal/listing"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
@@ -57,6 +60,18 @@ func (s *Service) runQuery(ctx context.Context, req *searchv1.QueryRequest, send
 			return err
 		}
 		return chunk(send, firstResponse(page.Start, page.More), page.Events)
+	}
+	if req.GetWantStatus() && len(channels) == 1 && len(filters) == 0 {
+		var resp *searchv1.QueryResponse
+		if err := s.store.Read(ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
+			resp, err = listing.Start(ctx, conn, reader, channels[0])
+			return err
+		}); err != nil {
+			return err
+		}
+		if resp != nil { // a hidden channel gets the ordinary answer
+			return send(resp)
+		}
 	}
 	pages, err := parsePaging(req.GetPaging(), filters)
 	if err != nil {

@@ -78,7 +78,7 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 	env.Status.Settings["workflow.smtp-from"] = cfg.SMTPFrom
 	notifier, err := notify.New(notify.Config{PushAllow: cfg.PushAllow}, notify.Deps{
 		DB: db, Identities: ingestv1.NewIdentityServiceClient(env.Peers["ingest"]), Mailer: smtp,
-		Log: env.Log, Meter: env.Meter,
+		Relay: ingestv1.NewRelayServiceClient(env.Peers["ingest"]), Log: env.Log, Meter: env.Meter,
 	})
 	if err != nil {
 		return nil, err

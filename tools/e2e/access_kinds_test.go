@@ -106,6 +106,15 @@ var specialKinds = map[nostr.Kind]func(mx *accessMatrix) scopedEvent{
 		require.Equal(mx, http.StatusOK, status, body)
 		return scopedEvent{Event: notices.Next()}
 	},
+	nostr.KindNotificationsChanged: func(mx *accessMatrix) scopedEvent {
+		recipient := user(mx.T, "recipient")
+		notices := mx.clients["recipient"].Subscribe(kindAddressedTo(nostr.KindNotificationsChanged, recipient))
+		defer notices.Close()
+		status, body := e2e.Post(mx.T, mx.c.Gateway(0), mx.host, recipient, "/api/notifications/preferences",
+			`{"keywords":["matrix"]}`)
+		require.Equal(mx, http.StatusOK, status, body)
+		return scopedEvent{Event: notices.Next()}
+	},
 	nostr.KindMemberAdded: func(mx *accessMatrix) scopedEvent {
 		mx.clients["owner"].MustPublish(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(mx.lobby),
 			pTag(user(mx.T, "recipient")))

@@ -36,6 +36,10 @@ var readCases = []testCase{
 	{"every client reads one order", testOneHistoryOrder},
 	{"a thread keeps its place", testPlaceholders},
 	{"a changed summary is newer", testSummaryVersions},
+	{"a subscription is answered with its channel's status", testSubscriptionStatus},
+	{"an erasure raises a version and a notice", testHistoryNotices},
+	{"mentions arrive from readable channels", testLiveMentions},
+	{"changed notification settings are announced", testNotificationNotices},
 	{"invalid read requests are rejected", testInvalidReads},
 }
 

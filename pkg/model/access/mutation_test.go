@@ -23,7 +23,7 @@ var shortcuts = map[string][]string{
 		// Of the kinds that are not public, only shared ones can have a NULL audience.
 		"e.kind = ANY ('{30175,30178}'::int[])",
 		// The audience of every other kind is empty or NULL.
-		"e.kind = ANY ('{4,1059,20078,21059,24200,30174,30622,44100,44101,44200}'::int[])",
+		"e.kind = ANY ('{4,1059,20078,20079,21059,24200,30174,30622,44100,44101,44200}'::int[])",
 	},
 }
 

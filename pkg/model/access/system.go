@@ -16,7 +16,7 @@ const SystemType = "system"
 // chatTypes are the types of channel that every client knows.
 var chatTypes = []string{"stream", "forum", "dm", "workflow"}
 
-// Reach is a set of the things about system channels that a filter can match.
+// Reach is a set of the things that a filter matches only if it asks for them.
 type Reach uint8
 
 const (
@@ -24,6 +24,10 @@ const (
 	SystemEvents Reach = 1 << iota
 	// SystemNotices tell users that they were added to a system channel or removed from one.
 	SystemNotices
+	// Mentions are the live events of channels, for a filter without #h. See [nostr.Filter.Mentions].
+	Mentions
+	// HistoryNotices are the events of kind 20080, which a filter must name.
+	HistoryNotices
 )
 
 // Has reports whether r includes all of other.
@@ -38,6 +42,12 @@ func ReachOf(f *nostr.Filter) (r Reach) {
 	}
 	types, _ := f.Tag('t')
 	asksForType := slices.Contains(types, SystemType)
+	if slices.Contains(f.Kinds, nostr.KindHistoryChanged) {
+		r |= HistoryNotices
+	}
+	if f.Mentions {
+		r |= Mentions
+	}
 	if asksForType {
 		r |= SystemNotices
 	}

@@ -84,13 +84,13 @@ func TestList(t *testing.T) {
 		46020, 46030, 46031, 48104,
 	}, list(func(r kind.Rules) bool { return r.Readers == kind.Author }))
 	require.Equal(t, []nostr.Kind{30175, 30178}, list(func(r kind.Rules) bool { return r.Readers == kind.Shared }))
-	require.Equal(t, []nostr.Kind{20078, 30361, 30622, 44200},
+	require.Equal(t, []nostr.Kind{20078, 20079, 30361, 30622, 44200},
 		list(func(r kind.Rules) bool { return r.Readers == kind.Owner }))
 	require.Equal(t, []nostr.Kind{4, 1059, 21059, 24200, 30174, 44100, 44101}, list(func(r kind.Rules) bool {
 		return r.Readers == kind.Parties
 	}))
 	require.Equal(t, []nostr.Kind{1984, 42000}, list(func(r kind.Rules) bool { return r.Readers == kind.Moderators }))
-	require.Equal(t, []nostr.Kind{1059, 20078, 30361, 30622, 44100, 44101, 44200}, list(func(r kind.Rules) bool {
+	require.Equal(t, []nostr.Kind{1059, 20078, 20079, 30361, 30622, 44100, 44101, 44200}, list(func(r kind.Rules) bool {
 		return r.Constraint == kind.OwnP
 	}))
 	require.Equal(t, []nostr.Kind{22242, 24242, 24243, 24245, 27235, 27236}, list(func(r kind.Rules) bool {

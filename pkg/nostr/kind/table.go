@@ -270,6 +270,16 @@ var standardKinds = []Info{
 		Rules: Rules{Scope: Global, Sender: Relay, Readers: Owner, Constraint: OwnP},
 	},
 	{
+		First: nostr.KindNotificationsChanged, Name: "NotificationsChanged",
+		Description: "notice that notification settings changed",
+		Rules:       Rules{Scope: Global, Sender: Relay, Readers: Owner, Constraint: OwnP},
+	},
+	{
+		First: nostr.KindHistoryChanged, Name: "HistoryChanged",
+		Description: "notice that a channel's history changed without an event",
+		Rules:       Rules{Scope: Channel, Sender: Relay},
+	},
+	{
 		First: nostr.KindLiveGiftWrap, Name: "LiveGiftWrap", Description: "ephemeral gift wrap", Source: "NIP-59",
 		Rules: Rules{Scope: Global, Sender: WebSocketOnly, Readers: Parties, MaxAge: giftWrapAge},
 	},

@@ -45,3 +45,9 @@ func (s *scanner) cursor(dst *string) bool {
 	}
 	return ok
 }
+
+// AppendStatus appends a STATUS frame, which answers a REQ that has the status key. status must be JSON.
+func AppendStatus(dst []byte, subID string, status []byte) []byte {
+	dst = nostr.AppendString(append(dst, `["STATUS",`...), subID)
+	return append(append(append(dst, ','), status...), ']')
+}

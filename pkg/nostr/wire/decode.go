@@ -169,6 +169,7 @@ func (d *frameDecoder) filters() bool {
 		if f.resume != nil {
 			d.f.Cursor = f.resume
 		}
+		d.f.Status = d.f.Status || f.status
 		if f.unsupported != "" {
 			unsupported = f.unsupported
 		}
@@ -250,6 +251,9 @@ type filterDecoder struct {
 	unsupported string
 	allowCursor bool
 	resume      *string // value of the cursor key
+	status      bool    // value of the status key, which is allowed where a cursor is
+
+	seenMentions, seenStatus bool // seen has no bits left
 }
 
 // Bits in filterDecoder.seen. The low 52 bits are for tag letters.
@@ -304,12 +308,17 @@ func (d *filterDecoder) member(key text) bool {
 		return d.markSeen(key, seenGraph) && d.graph()
 	case "search":
 		return d.markSeen(key, seenSearch) && d.search()
+	case "mentions":
+		return d.flag(key, &d.seenMentions, &d.f.Mentions)
 	case "consistency":
 		return d.markSeen(key, seenConsistency) && d.consistency()
 	default:
 		if d.allowCursor && string(k) == "cursor" {
 			d.resume = new(string)
 			return d.markSeen(key, seenCursor) && d.cursor(d.resume)
+		}
+		if d.allowCursor && string(k) == "status" {
+			return d.flag(key, &d.seenStatus, &d.status)
 		}
 		if len(k) > 1 && k[0] == '#' {
 			if code, ok := nostr.TagCode(string(k[1:])); ok {
@@ -337,6 +346,19 @@ func (d *filterDecoder) consistency() bool {
 		return d.fail("consistency must be a string")
 	}
 	return d.skip()
+}
+
+// flag consumes the Boolean value of key.
+func (d *filterDecoder) flag(key text, seen, value *bool) (ok bool) {
+	if *seen {
+		return d.failAt(key.start, "filter has a duplicate key: "+quoteKey(d.bytes(key)))
+	}
+	*seen = true
+	if c := d.peek(); c != 't' && c != 'f' {
+		return d.fail(quoteKey(d.bytes(key)) + " must be true or false")
+	}
+	*value, ok = d.boolean()
+	return ok
 }
 
 func tagBit(c byte) uint64 {

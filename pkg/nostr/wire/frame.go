@@ -23,6 +23,7 @@ const (
 	LabelClosed
 	LabelNotice
 	LabelCursor
+	LabelStatus
 	LabelNegErr
 )
 
@@ -38,6 +39,7 @@ var labels = [...]string{
 	LabelClosed:  "CLOSED",
 	LabelNotice:  "NOTICE",
 	LabelCursor:  "CURSOR",
+	LabelStatus:  "STATUS",
 	LabelRead:    "READ",
 
 	LabelNegOpen:  "NEG-OPEN",
@@ -81,6 +83,8 @@ type Frame struct {
 	Filters []nostr.Filter
 	// Cursor is set in a resumable REQ. It points to "" if the subscription is new.
 	Cursor *string
+	// Status is true if a REQ asks for its channel's status.
+	Status bool
 	// Negentropy is the decoded message in a NEG-OPEN or NEG-MSG.
 	Negentropy []byte
 	// RawUpdate is the object in a READ. It aliases the input, and is valid JSON.

@@ -143,6 +143,8 @@ func FuzzDecodeRelay(f *testing.F) {
 		case wire.LabelClosed:
 			require.Equal(t, got.Message, unmarshal[string](t, elements[2]))
 			again = wire.WithCode(wire.AppendClosed(nil, got.SubID, got.Message), got.Code)
+		case wire.LabelStatus:
+			again = wire.AppendStatus(nil, got.SubID, got.Status)
 		case wire.LabelCursor:
 			again = wire.AppendCursor(nil, got.SubID, got.Cursor)
 		case wire.LabelRead:

@@ -31,6 +31,8 @@ type RelayFrame struct {
 	HLL []byte
 	// Cursor is the opaque position in a CURSOR.
 	Cursor string
+	// Status is the JSON in a STATUS. It aliases the input.
+	Status []byte
 	// Negentropy is the decoded message in a NEG-MSG.
 	Negentropy []byte
 }
@@ -86,6 +88,8 @@ func (d *relayDecoder) decode() bool {
 		ok = d.next() && d.subID() && d.next() && d.message() && (d.peek() != ',' || d.next() && d.skip())
 	case LabelRead:
 		ok = d.next() && d.subID()
+	case LabelStatus:
+		ok = d.next() && d.subID() && d.next() && d.status()
 	case LabelCursor:
 		ok = d.next() && d.subID() && d.next() && d.cursor(&d.r.Cursor)
 	default:
@@ -103,6 +107,14 @@ func (d *relayDecoder) relayLabel() bool {
 	if ok {
 		d.f.Label = labelOf(d.bytes(t))
 	}
+	return ok
+}
+
+func (d *relayDecoder) status() bool {
+	d.peek()
+	start := d.i
+	ok := d.skip()
+	d.r.Status = d.b[start:d.i]
 	return ok
 }
 

@@ -3912,6 +3912,9 @@ components:
       description: ChannelPage is a page of channels.
     ChannelStatus:
       properties:
+        version:
+          type: string
+          description: version changes when the channel's history does so without an event, as by an erasure, an expiry, a restore or a failover. Rows that were loaded under another version must be fetched again. Only compare it for equality.
         role:
           type: string
           description: role is the caller's role in the channel. It is absent for a non-member.

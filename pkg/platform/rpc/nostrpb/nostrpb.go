@@ -30,7 +30,7 @@ const (
 // FilterToProto converts f to a message that shares no memory with it. The limit is clamped to the
 // uint32 range. The message cannot represent MatchesNothing, so callers must drop such filters.
 func FilterToProto(f *nostr.Filter) *commonv1.Filter {
-	m := &commonv1.Filter{Since: clone(f.Since), Until: clone(f.Until), Search: f.Search}
+	m := &commonv1.Filter{Since: clone(f.Since), Until: clone(f.Until), Search: f.Search, Mentions: f.Mentions}
 	for _, id := range f.IDs {
 		m.Ids = append(m.Ids, id[:])
 	}
@@ -64,7 +64,7 @@ func FilterFromProto(m *commonv1.Filter) (*nostr.Filter, error) {
 	if len(m.GetSearch()) > MaxSearch {
 		return nil, fmt.Errorf("%w: search of %d bytes", ErrBadFilter, len(m.GetSearch()))
 	}
-	f := &nostr.Filter{Since: clone(m.Since), Until: clone(m.Until), Search: m.GetSearch()}
+	f := &nostr.Filter{Since: clone(m.Since), Until: clone(m.Until), Search: m.GetSearch(), Mentions: m.GetMentions()}
 	for _, b := range m.GetIds() {
 		if len(b) != len(nostr.ID{}) {
 			return nil, fmt.Errorf("%w: id of %d bytes", ErrBadFilter, len(b))

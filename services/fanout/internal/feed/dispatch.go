@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"slices"
@@ -46,16 +47,20 @@ func (f *feed) dispatch(ctx context.Context, envelope *commonv1.Envelope, r *log
 	}
 	own := f.topics[h.GetChannel()]
 	var global *topic
+	isMention := false
 	switch k := nostr.Kind(h.GetKind()); {
 	case h.GetChannel() == "" && kind.Of(k).Scope == kind.State:
 		return true // it would bypass the channel's access rules
 	case h.GetChannel() != "" && kind.AlsoGlobal(k):
 		global = f.topics[""]
+	case h.GetChannel() != "" && r != nil && mayMention(envelope, f.topics[""]):
+		global = f.topics[""]
+		isMention = true
 	}
 	if own == nil && global == nil {
 		return true
 	}
-	decoded, err := decode(envelope, own)
+	decoded, err := decode(envelope, own, isMention)
 	if err != nil {
 		f.reportMalformed(ctx, err)
 		return true
@@ -76,7 +81,7 @@ func (f *feed) dispatch(ctx context.Context, envelope *commonv1.Envelope, r *log
 		}
 		recipients = f.authorize(ctx, own, e, f.match(ctx, own, e))
 	}
-	if global != nil && (kind.IsState(e.Event) || kind.IsGit(e.Kind)) {
+	if global != nil && (isMention || kind.IsState(e.Event) || kind.IsGit(e.Kind)) {
 		channel := access.NewTopic(f.community, h.GetChannel())
 		if own != nil {
 			channel = own.access // its members need no check
@@ -87,16 +92,25 @@ func (f *feed) dispatch(ctx context.Context, envelope *commonv1.Envelope, r *log
 	return true
 }
 
-// decode returns the event in envelope. own is the event's topic, or nil if that has no members.
+// mayMention reports whether a filter of the global topic, which may be nil, could match a channel's event by its
+// p tags. Most events have none, and need not be parsed. A sender may have escaped the letter.
+func mayMention(envelope *commonv1.Envelope, global *topic) bool {
+	raw := envelope.GetRaw()
+	return global != nil && global.index.NeedsTags(nostr.Kind(envelope.GetHeader().GetKind())) &&
+		(bytes.Contains(raw, []byte(`"p"`)) || bytes.Contains(raw, []byte(`"\u0070"`)))
+}
+
+// decode returns the event in envelope. own is the event's topic, or nil if that has no members. isMention is the
+// result of mayMention.
 //
 // Every replica that serves a community does this for nearly every event. So if the event is for all readers of
 // one channel, and no filter there tests its tags, decode copies the header's fields and does not parse the JSON.
-func decode(envelope *commonv1.Envelope, own *topic) (*nostr.Event, error) {
+func decode(envelope *commonv1.Envelope, own *topic, isMention bool) (*nostr.Event, error) {
 	h := envelope.GetHeader()
 	k := nostr.Kind(h.GetKind())
 	isPlain := h.GetChannel() != "" && kind.Of(k).Readers == kind.Public && !kind.AlsoGlobal(k)
 	hasFields := len(h.GetId()) == len(nostr.ID{}) && len(h.GetPubkey()) == len(nostr.PubKey{})
-	if !isPlain || !hasFields || own.index.NeedsTags(k) {
+	if isMention || !isPlain || !hasFields || own.index.NeedsTags(k) {
 		return wire.DecodeEvent(envelope.GetRaw(), wire.Limits{})
 	}
 	return &nostr.Event{
@@ -133,8 +147,14 @@ func (f *feed) match(ctx context.Context, t *topic, e *event) []*member {
 	switch {
 	case e.subject != e.PubKey:
 		found = t.index.MatchWithSubject(e.Event, e.subject, nil)
+	case e.Kind == nostr.KindHistoryChanged:
+		found = t.index.MatchWithReach(e.Event, rules.HistoryNotices, nil)
 	case t == f.topics[""]: // the filters of any other topic name its channel
-		found = t.index.MatchWithReach(e.Event, rules.ReachFor(e.Event, e.header.GetSystemChannel()), nil)
+		needed := rules.ReachFor(e.Event, e.header.GetSystemChannel())
+		if e.header.GetChannel() != "" && !kind.AlsoGlobal(e.Kind) {
+			needed |= rules.Mentions
+		}
+		found = t.index.MatchWithReach(e.Event, needed, nil)
 	default:
 		found = t.index.Match(e.Event, nil)
 	}

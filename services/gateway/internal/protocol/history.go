@@ -35,7 +35,7 @@ func (s *Socket) sendHistory(
 ) (result query.Result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.srv.cfg.QueryTimeout)
 	defer cancel()
-	if after != nil || plan.HasHistory() {
+	if after != nil || plan.HasHistory() || plan.WantsStatus() {
 		if err := s.conn.WaitWritable(ctx); err != nil {
 			return result, err
 		}

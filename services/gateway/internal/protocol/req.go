@@ -3,9 +3,11 @@ package protocol
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -26,6 +28,9 @@ func (s *Socket) handleReq(f *wire.Frame, start time.Time) {
 		return
 	}
 	plan, err := s.srv.Queries.PlanSubscription(p, f.Filters)
+	if err == nil && f.Status {
+		err = plan.AskForStatus()
+	}
 	if err != nil {
 		s.rejectReq(f.SubID, err)
 		return
@@ -133,6 +138,11 @@ func (s *Socket) serveReq(ctx context.Context, sub *subscription, p *commonv1.Pr
 	if err != nil {
 		return err
 	}
+	if plan.WantsStatus() && !sub.resumed() {
+		if err := sub.sendStatus(result.Status); err != nil {
+			return err
+		}
+	}
 	if len(plan.Topics) == 0 { // a search has no live events
 		sub.sendEOSE()
 		return nil
@@ -148,6 +158,20 @@ func (s *Socket) serveReq(ctx context.Context, sub *subscription, p *commonv1.Pr
 	default:
 		return s.attach(ctx, sub, registration, p)
 	}
+}
+
+// sendStatus sends a STATUS frame. A nil status stands for a channel that is missing or hidden.
+func (sub *subscription) sendStatus(status *api.ChannelStatus) error {
+	body, err := json.Marshal(status)
+	if err != nil {
+		return fmt.Errorf("encode channel status: %w", err)
+	}
+	if !sub.send(wsframe.Build(len(sub.id)+len(body)+16, func(b []byte) []byte {
+		return wire.AppendStatus(b, sub.id, body)
+	})) {
+		return errEnded
+	}
+	return nil
 }
 
 // sendStored sends the events that precede live delivery.

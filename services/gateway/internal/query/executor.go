@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -163,6 +164,8 @@ type Result struct {
 	Readable []string
 	// Hint says whether a subscription's stored events are complete.
 	Hint wire.Hint
+	// Status is set after Plan.AskForStatus, if the caller can read the channel. A resume has none.
+	Status *api.ChannelStatus
 }
 
 var hints = map[searchv1.Completeness]wire.Hint{
@@ -181,7 +184,7 @@ func (e *Executor) Run(
 	if plan.graph != nil {
 		return Result{}, e.emitGraph(ctx, c, plan.graph, emit)
 	}
-	req := &searchv1.QueryRequest{After: after}
+	req := &searchv1.QueryRequest{After: after, WantStatus: plan.wantStatus && after == nil}
 	if after == nil {
 		if err := e.emitPresence(ctx, c, plan, emit); err != nil || !plan.stored && !plan.subscription {
 			return Result{}, err
@@ -206,6 +209,7 @@ func (e *Executor) Run(
 	return Result{
 		Position: first.GetPosition(), More: after != nil && first.GetTruncated(), Events: events,
 		Readable: first.GetReadableChannels(), Hint: hints[first.GetCompleteness()],
+		Status: channelStatus(first.GetStatus()),
 	}, err
 }
 

@@ -20,6 +20,8 @@ type Plan struct {
 	Topics []string
 	// Invites are the filters that request a new NIP-43 invite.
 	Invites []*commonv1.Filter
+	// wantStatus asks for Result.Status.
+	wantStatus bool
 
 	subscription    bool               // live delivery follows, so a query is needed even without stored events
 	liveValues      int                // values in Live, counted once for each topic of their filter
@@ -40,6 +42,19 @@ func (p *Plan) Empty() bool { return len(p.filters) == 0 && len(p.Topics) == 0 &
 
 // HasHistory reports whether Executor.Run may emit anything for this plan.
 func (p *Plan) HasHistory() bool { return p.stored || len(p.presenceFilters) > 0 || p.graph != nil }
+
+// AskForStatus makes Executor.Run return the status of the subscription's channel. It fails unless the subscription
+// has one channel, and asks only for live events.
+func (p *Plan) AskForStatus() error {
+	if len(p.Topics) != 1 || p.Topics[0] == "" || p.HasHistory() {
+		return fault.New(fault.Invalid, "status needs a subscription to one channel, with a limit of 0")
+	}
+	p.wantStatus = true
+	return nil
+}
+
+// WantsStatus reports whether AskForStatus has succeeded.
+func (p *Plan) WantsStatus() bool { return p.wantStatus }
 
 // Cost estimates the memory of a live subscription, in filter values. A filter counts once for each
 // of its topics.
@@ -168,11 +183,25 @@ func checkAudience(principal *commonv1.Principal, filters []nostr.Filter) error 
 		if anonymous && slices.ContainsFunc(filters[i].Kinds, isPrivateKind) {
 			return fault.New(fault.AuthRequired, "private kinds require authentication")
 		}
+		if filters[i].Mentions && !asksForOwnMentions(&filters[i], keys) {
+			return fault.New(fault.Invalid, "a filter with mentions needs your own key in #p, and no #h")
+		}
 		if message := kind.FilterRejection(&filters[i], keys); message != "" {
 			return fault.New(fault.Restricted, message)
 		}
 	}
 	return nil
+}
+
+// asksForOwnMentions reports whether f names only keys. Otherwise one subscription could make fanout check access
+// for the mentions of everybody.
+func asksForOwnMentions(f *nostr.Filter, keys []nostr.PubKey) bool {
+	isForeign := func(value string) bool {
+		return !slices.ContainsFunc(keys, func(key nostr.PubKey) bool { return !key.IsZero() && key.String() == value })
+	}
+	named, _ := f.Tag('p')
+	_, hasChannels := f.Tag('h')
+	return len(named) > 0 && !hasChannels && !slices.ContainsFunc(named, isForeign)
 }
 
 func isPrivateKind(k nostr.Kind) bool { return kind.Of(k).Readers.IsPrivate() }

@@ -50,6 +50,7 @@ func channelStatus(in *searchv1.ChannelStatus) *api.ChannelStatus {
 	out := &api.ChannelStatus{
 		Role: in.GetRole(), StandsIn: in.GetStandsIn(), MemberCount: int(in.GetMemberCount()), HasGuests: in.GetHasGuests(),
 		Guests: keysOf(in.GetGuests()), Deactivated: keysOf(in.GetDeactivated()), HasTurns: in.GetHasTurns(),
+		Version: in.GetVersion(),
 	}
 	for _, huddle := range in.GetHuddles() {
 		peers := map[string]nostr.PubKey{}

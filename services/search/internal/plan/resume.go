@@ -31,14 +31,15 @@ func Resume(f *nostr.Filter, r access.Reader, w Window) (Plan, bool) {
 	}
 	s.Driver = DriverLog
 	s.Tags = a.addTags(tagsOf(f))
+	a["mentions"] = f.Mentions
 	a["epoch"] = w.After.Epoch
 	a["seq"] = w.After.Seq
 	a["entries"] = w.Entries
 	return a.bind(s), true
 }
 
-// onGlobalTopic is true if e is delivered to filters without #h.
-var onGlobalTopic = `(e.channel_id IS NULL OR e.kind IN (` + kindList(kind.AlsoGlobal) + `))`
+// onGlobalTopic is true if e is delivered to a filter without #h.
+var onGlobalTopic = `(e.channel_id IS NULL OR @mentions::boolean OR e.kind IN (` + kindList(kind.AlsoGlobal) + `))`
 
 // renderResume returns the SQL for a shape with DriverLog.
 func renderResume(s Shape) string {

@@ -90,8 +90,13 @@ FROM head s LEFT JOIN LATERAL (
         CROSS JOIN ingest.events_by_id(@community, CASE k.type WHEN 'reminder' THEN k.id
             ELSE substr(k.body, position('["e","'::bytea IN k.body) + 7, 32) END) AS e
         WHERE k.community_id = @community AND k.seq > s.start AND k.seq <= s.start + @log_entries
-            AND k.type <> 'removed'
+            AND k.type IN ('summary', 'reminder')
             AND `+access.Live("@community", "e", access.DatabaseTime)+`
+        UNION ALL
+        SELECT k.seq, k.id, k.pubkey, k.created_at, k.kind, k.channel_id, NULL, NULL, k.committed_at,
+            2 * octet_length(k.body), k.body, NULL
+        FROM commitlog.entries k
+        WHERE k.community_id = @community AND k.seq > s.start AND k.seq <= s.start + @log_entries AND k.type = 'notice'
     ) AS e
     LEFT JOIN ingest.channels_by_id(@community, e.channel_id) AS ch ON true
     WHERE e.channel_id IS NULL OR ch.h IS NOT NULL

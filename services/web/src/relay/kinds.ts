@@ -140,6 +140,10 @@ export const Kind = {
   AgentPresence: 20003,
   /** notice that read positions moved */
   ReadPositions: 20078,
+  /** notice that notification settings changed */
+  NotificationsChanged: 20079,
+  /** notice that a channel's history changed without an event */
+  HistoryChanged: 20080,
   /** ephemeral gift wrap */
   LiveGiftWrap: 21059,
   /** client authentication */

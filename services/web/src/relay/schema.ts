@@ -4282,6 +4282,8 @@ export interface components {
         };
         /** @description ChannelStatus is what a client shows around a channel's messages. */
         ChannelStatus: {
+            /** @description version changes when the channel's history does so without an event, as by an erasure, an expiry, a restore or a failover. Rows that were loaded under another version must be fetched again. Only compare it for equality. */
+            version?: string;
             /** @description role is the caller's role in the channel. It is absent for a non-member. */
             role?: string;
             /** @description stands_in is true if the caller has an owner's powers, because the channel has no owner. */

@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"slices"
 	"strings"
@@ -24,6 +25,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
 // activeFor is how long a report of activity lasts. Apps repeat it every minute.
@@ -154,6 +156,20 @@ func (s *Service) Account(ctx context.Context, caller httpapi.Caller) (*api.Noti
 		a.Preferences.Keywords = []string{}
 	}
 	return a, nil
+}
+
+// announceTimeout keeps an outage of ingest from delaying a change that has been saved.
+const announceTimeout = 2 * time.Second
+
+// Announce tells the caller's open apps to load the account again. They also do so after a reconnect and from time
+// to time, so it only logs a failure.
+func (s *Service) Announce(ctx context.Context, caller httpapi.Caller) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceTimeout)
+	defer cancel()
+	req := &ingestv1.AnnounceNotificationsRequest{Community: int64(caller.Community), Pubkey: caller.PubKey[:]}
+	if _, err := s.relay.AnnounceNotifications(ctx, req); err != nil {
+		s.log.LogAttrs(ctx, slog.LevelWarn, "failed to announce changed notification settings", slog.Any("error", err))
+	}
 }
 
 // createSettings does nothing if the community has its settings.

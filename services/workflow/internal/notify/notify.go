@@ -66,6 +66,7 @@ type Config struct {
 type Deps struct {
 	DB         *pgxpool.Pool
 	Identities ingestv1.IdentityServiceClient
+	Relay      ingestv1.RelayServiceClient
 	// Mailer is nil if email is not configured.
 	Mailer *mailer.Mailer
 	Log    *slog.Logger
@@ -77,6 +78,7 @@ type Service struct {
 	cfg      Config
 	db       *pgxpool.Pool
 	ingest   ingestv1.IdentityServiceClient
+	relay    ingestv1.RelayServiceClient
 	mailer   *mailer.Mailer
 	log      *slog.Logger
 	outcomes metric.Int64Counter
@@ -92,7 +94,7 @@ type Service struct {
 // New returns a Service without connecting to its dependencies.
 func New(cfg Config, deps Deps) (s *Service, err error) {
 	s = &Service{
-		cfg: cfg, db: deps.DB, ingest: deps.Identities, mailer: deps.Mailer,
+		cfg: cfg, db: deps.DB, ingest: deps.Identities, relay: deps.Relay, mailer: deps.Mailer,
 		log: telemetry.Sampled(deps.Log, logInterval), budgets: newBudgets(deps.Meter),
 		sends:   limit.NewShares(deps.Meter, "workflow.sends", sendPolicy),
 		queries: limit.NewShares(deps.Meter, "workflow.notification-connections", limit.FairQueue(maxQueries)),

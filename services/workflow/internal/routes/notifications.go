@@ -12,9 +12,7 @@ import (
 )
 
 func (s *server) handleNotifications(m *httpapi.Mux) {
-	m.Handle(api.GetNotifications, ofAccount(s, func(context.Context, httpapi.Caller, api.Empty) error {
-		return nil
-	}))
+	m.Handle(api.GetNotifications, s.account)
 	m.Handle(api.SetPreferences, ofAccount(s, s.notify.SetPreferences))
 	m.Handle(api.AddDevice, ofAccount(s, s.notify.AddDevice))
 	m.Handle(api.RemoveDevice, ofAccount(s, s.removeDevice))
@@ -26,7 +24,7 @@ func (s *server) handleNotifications(m *httpapi.Mux) {
 	m.HandleRaw(httpapi.Raw(s.unsubscribe), api.Unsubscribe)
 }
 
-// ofAccount returns a handler that applies a change and responds with the caller's state.
+// ofAccount returns a handler that applies a change, announces it, and responds with the caller's state.
 func ofAccount[In any](
 	s *server, apply func(context.Context, httpapi.Caller, In) error,
 ) httpapi.Handler[In, api.NotificationAccount] {
@@ -34,12 +32,17 @@ func ofAccount[In any](
 		if err := apply(ctx, c, in); err != nil {
 			return api.NotificationAccount{}, err
 		}
-		account, err := s.notify.Account(ctx, c)
-		if err != nil {
-			return api.NotificationAccount{}, err
-		}
-		return *account, nil
+		s.notify.Announce(ctx, c)
+		return s.account(ctx, c, api.Empty{})
 	}
+}
+
+func (s *server) account(ctx context.Context, c httpapi.Caller, _ api.Empty) (api.NotificationAccount, error) {
+	account, err := s.notify.Account(ctx, c)
+	if err != nil {
+		return api.NotificationAccount{}, err
+	}
+	return *account, nil
 }
 
 func (s *server) removeDevice(ctx context.Context, c httpapi.Caller, in api.DeviceRef) error {

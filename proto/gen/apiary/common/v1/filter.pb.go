@@ -42,7 +42,10 @@ type Filter struct {
 	Limit *uint32 `protobuf:"varint,7,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
 	// search is an optional NIP-50 query of at most 256 bytes. A filter with a query matches only
 	// stored events, never live ones.
-	Search        string `protobuf:"bytes,8,opt,name=search,proto3" json:"search,omitempty"`
+	Search string `protobuf:"bytes,8,opt,name=search,proto3" json:"search,omitempty"`
+	// mentions makes a filter without #h match live and resumed events in the channels that its reader
+	// can read. The caller must have checked that its #p condition has only the reader's keys.
+	Mentions      bool `protobuf:"varint,9,opt,name=mentions,proto3" json:"mentions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -133,6 +136,13 @@ func (x *Filter) GetSearch() string {
 	return ""
 }
 
+func (x *Filter) GetMentions() bool {
+	if x != nil {
+		return x.Mentions
+	}
+	return false
+}
+
 // TagCondition matches an event that has a tag of this name whose first value is one of values.
 type TagCondition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -192,7 +202,7 @@ var File_apiary_common_v1_filter_proto protoreflect.FileDescriptor
 
 const file_apiary_common_v1_filter_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapiary/common/v1/filter.proto\x12\x10apiary.common.v1\"\x85\x02\n" +
+	"\x1dapiary/common/v1/filter.proto\x12\x10apiary.common.v1\"\xa1\x02\n" +
 	"\x06Filter\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\fR\x03ids\x12\x18\n" +
 	"\aauthors\x18\x02 \x03(\fR\aauthors\x12\x14\n" +
@@ -201,7 +211,8 @@ const file_apiary_common_v1_filter_proto_rawDesc = "" +
 	"\x05since\x18\x05 \x01(\x03H\x00R\x05since\x88\x01\x01\x12\x19\n" +
 	"\x05until\x18\x06 \x01(\x03H\x01R\x05until\x88\x01\x01\x12\x19\n" +
 	"\x05limit\x18\a \x01(\rH\x02R\x05limit\x88\x01\x01\x12\x16\n" +
-	"\x06search\x18\b \x01(\tR\x06searchB\b\n" +
+	"\x06search\x18\b \x01(\tR\x06search\x12\x1a\n" +
+	"\bmentions\x18\t \x01(\bR\bmentionsB\b\n" +
 	"\x06_sinceB\b\n" +
 	"\x06_untilB\b\n" +
 	"\x06_limit\":\n" +

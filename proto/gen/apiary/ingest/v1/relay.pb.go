@@ -905,6 +905,98 @@ func (x *OpenWorkflowSecretsResponse) GetSecrets() []*WorkflowSecret {
 	return nil
 }
 
+// AnnounceNotificationsRequest names the user whose settings have changed.
+type AnnounceNotificationsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the tenant.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// pubkey is the user's 32-byte key.
+	Pubkey        []byte `protobuf:"bytes,2,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnnounceNotificationsRequest) Reset() {
+	*x = AnnounceNotificationsRequest{}
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnnounceNotificationsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnnounceNotificationsRequest) ProtoMessage() {}
+
+func (x *AnnounceNotificationsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnnounceNotificationsRequest.ProtoReflect.Descriptor instead.
+func (*AnnounceNotificationsRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *AnnounceNotificationsRequest) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *AnnounceNotificationsRequest) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+// AnnounceNotificationsResponse is empty.
+type AnnounceNotificationsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnnounceNotificationsResponse) Reset() {
+	*x = AnnounceNotificationsResponse{}
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnnounceNotificationsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnnounceNotificationsResponse) ProtoMessage() {}
+
+func (x *AnnounceNotificationsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnnounceNotificationsResponse.ProtoReflect.Descriptor instead.
+func (*AnnounceNotificationsResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{16}
+}
+
 var File_apiary_ingest_v1_relay_proto protoreflect.FileDescriptor
 
 const file_apiary_ingest_v1_relay_proto_rawDesc = "" +
@@ -970,12 +1062,17 @@ const file_apiary_ingest_v1_relay_proto_rawDesc = "" +
 	"\bworkflow\x18\x01 \x01(\tR\bworkflow\x12:\n" +
 	"\asecrets\x18\x02 \x03(\v2 .apiary.ingest.v1.WorkflowSecretR\asecrets\"Y\n" +
 	"\x1bOpenWorkflowSecretsResponse\x12:\n" +
-	"\asecrets\x18\x01 \x03(\v2 .apiary.ingest.v1.WorkflowSecretR\asecrets2\xab\x05\n" +
+	"\asecrets\x18\x01 \x03(\v2 .apiary.ingest.v1.WorkflowSecretR\asecrets\"T\n" +
+	"\x1cAnnounceNotificationsRequest\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
+	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\"\x1f\n" +
+	"\x1dAnnounceNotificationsResponse2\xa5\x06\n" +
 	"\fRelayService\x12c\n" +
 	"\x0ePublishAsRelay\x12'.apiary.ingest.v1.PublishAsRelayRequest\x1a(.apiary.ingest.v1.PublishAsRelayResponse\x12f\n" +
 	"\x0fResolveMentions\x12(.apiary.ingest.v1.ResolveMentionsRequest\x1a).apiary.ingest.v1.ResolveMentionsResponse\x12l\n" +
 	"\x11TranslateSlackIDs\x12*.apiary.ingest.v1.TranslateSlackIDsRequest\x1a+.apiary.ingest.v1.TranslateSlackIDsResponse\x12{\n" +
-	"\x16PublishRepositoryState\x12/.apiary.ingest.v1.PublishRepositoryStateRequest\x1a0.apiary.ingest.v1.PublishRepositoryStateResponse\x12o\n" +
+	"\x16PublishRepositoryState\x12/.apiary.ingest.v1.PublishRepositoryStateRequest\x1a0.apiary.ingest.v1.PublishRepositoryStateResponse\x12x\n" +
+	"\x15AnnounceNotifications\x12..apiary.ingest.v1.AnnounceNotificationsRequest\x1a/.apiary.ingest.v1.AnnounceNotificationsResponse\x12o\n" +
 	"\x12SealWorkflowSecret\x12+.apiary.ingest.v1.SealWorkflowSecretRequest\x1a,.apiary.ingest.v1.SealWorkflowSecretResponse\x12r\n" +
 	"\x13OpenWorkflowSecrets\x12,.apiary.ingest.v1.OpenWorkflowSecretsRequest\x1a-.apiary.ingest.v1.OpenWorkflowSecretsResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
 
@@ -991,7 +1088,7 @@ func file_apiary_ingest_v1_relay_proto_rawDescGZIP() []byte {
 	return file_apiary_ingest_v1_relay_proto_rawDescData
 }
 
-var file_apiary_ingest_v1_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_apiary_ingest_v1_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_apiary_ingest_v1_relay_proto_goTypes = []any{
 	(*PublishAsRelayRequest)(nil),          // 0: apiary.ingest.v1.PublishAsRelayRequest
 	(*RelayDraft)(nil),                     // 1: apiary.ingest.v1.RelayDraft
@@ -1008,17 +1105,19 @@ var file_apiary_ingest_v1_relay_proto_goTypes = []any{
 	(*SealWorkflowSecretResponse)(nil),     // 12: apiary.ingest.v1.SealWorkflowSecretResponse
 	(*OpenWorkflowSecretsRequest)(nil),     // 13: apiary.ingest.v1.OpenWorkflowSecretsRequest
 	(*OpenWorkflowSecretsResponse)(nil),    // 14: apiary.ingest.v1.OpenWorkflowSecretsResponse
-	nil,                                    // 15: apiary.ingest.v1.TranslateSlackIDsResponse.KnownEntry
-	(*OverlayTag)(nil),                     // 16: apiary.ingest.v1.OverlayTag
-	(v1.Reason)(0),                         // 17: apiary.common.v1.Reason
+	(*AnnounceNotificationsRequest)(nil),   // 15: apiary.ingest.v1.AnnounceNotificationsRequest
+	(*AnnounceNotificationsResponse)(nil),  // 16: apiary.ingest.v1.AnnounceNotificationsResponse
+	nil,                                    // 17: apiary.ingest.v1.TranslateSlackIDsResponse.KnownEntry
+	(*OverlayTag)(nil),                     // 18: apiary.ingest.v1.OverlayTag
+	(v1.Reason)(0),                         // 19: apiary.common.v1.Reason
 }
 var file_apiary_ingest_v1_relay_proto_depIdxs = []int32{
 	1,  // 0: apiary.ingest.v1.PublishAsRelayRequest.drafts:type_name -> apiary.ingest.v1.RelayDraft
-	16, // 1: apiary.ingest.v1.RelayDraft.tags:type_name -> apiary.ingest.v1.OverlayTag
+	18, // 1: apiary.ingest.v1.RelayDraft.tags:type_name -> apiary.ingest.v1.OverlayTag
 	3,  // 2: apiary.ingest.v1.PublishAsRelayResponse.results:type_name -> apiary.ingest.v1.RelayResult
-	17, // 3: apiary.ingest.v1.RelayResult.reason:type_name -> apiary.common.v1.Reason
-	16, // 4: apiary.ingest.v1.ResolveMentionsResponse.tags:type_name -> apiary.ingest.v1.OverlayTag
-	15, // 5: apiary.ingest.v1.TranslateSlackIDsResponse.known:type_name -> apiary.ingest.v1.TranslateSlackIDsResponse.KnownEntry
+	19, // 3: apiary.ingest.v1.RelayResult.reason:type_name -> apiary.common.v1.Reason
+	18, // 4: apiary.ingest.v1.ResolveMentionsResponse.tags:type_name -> apiary.ingest.v1.OverlayTag
+	17, // 5: apiary.ingest.v1.TranslateSlackIDsResponse.known:type_name -> apiary.ingest.v1.TranslateSlackIDsResponse.KnownEntry
 	10, // 6: apiary.ingest.v1.SealWorkflowSecretRequest.secret:type_name -> apiary.ingest.v1.WorkflowSecret
 	10, // 7: apiary.ingest.v1.OpenWorkflowSecretsRequest.secrets:type_name -> apiary.ingest.v1.WorkflowSecret
 	10, // 8: apiary.ingest.v1.OpenWorkflowSecretsResponse.secrets:type_name -> apiary.ingest.v1.WorkflowSecret
@@ -1026,16 +1125,18 @@ var file_apiary_ingest_v1_relay_proto_depIdxs = []int32{
 	4,  // 10: apiary.ingest.v1.RelayService.ResolveMentions:input_type -> apiary.ingest.v1.ResolveMentionsRequest
 	6,  // 11: apiary.ingest.v1.RelayService.TranslateSlackIDs:input_type -> apiary.ingest.v1.TranslateSlackIDsRequest
 	8,  // 12: apiary.ingest.v1.RelayService.PublishRepositoryState:input_type -> apiary.ingest.v1.PublishRepositoryStateRequest
-	11, // 13: apiary.ingest.v1.RelayService.SealWorkflowSecret:input_type -> apiary.ingest.v1.SealWorkflowSecretRequest
-	13, // 14: apiary.ingest.v1.RelayService.OpenWorkflowSecrets:input_type -> apiary.ingest.v1.OpenWorkflowSecretsRequest
-	2,  // 15: apiary.ingest.v1.RelayService.PublishAsRelay:output_type -> apiary.ingest.v1.PublishAsRelayResponse
-	5,  // 16: apiary.ingest.v1.RelayService.ResolveMentions:output_type -> apiary.ingest.v1.ResolveMentionsResponse
-	7,  // 17: apiary.ingest.v1.RelayService.TranslateSlackIDs:output_type -> apiary.ingest.v1.TranslateSlackIDsResponse
-	9,  // 18: apiary.ingest.v1.RelayService.PublishRepositoryState:output_type -> apiary.ingest.v1.PublishRepositoryStateResponse
-	12, // 19: apiary.ingest.v1.RelayService.SealWorkflowSecret:output_type -> apiary.ingest.v1.SealWorkflowSecretResponse
-	14, // 20: apiary.ingest.v1.RelayService.OpenWorkflowSecrets:output_type -> apiary.ingest.v1.OpenWorkflowSecretsResponse
-	15, // [15:21] is the sub-list for method output_type
-	9,  // [9:15] is the sub-list for method input_type
+	15, // 13: apiary.ingest.v1.RelayService.AnnounceNotifications:input_type -> apiary.ingest.v1.AnnounceNotificationsRequest
+	11, // 14: apiary.ingest.v1.RelayService.SealWorkflowSecret:input_type -> apiary.ingest.v1.SealWorkflowSecretRequest
+	13, // 15: apiary.ingest.v1.RelayService.OpenWorkflowSecrets:input_type -> apiary.ingest.v1.OpenWorkflowSecretsRequest
+	2,  // 16: apiary.ingest.v1.RelayService.PublishAsRelay:output_type -> apiary.ingest.v1.PublishAsRelayResponse
+	5,  // 17: apiary.ingest.v1.RelayService.ResolveMentions:output_type -> apiary.ingest.v1.ResolveMentionsResponse
+	7,  // 18: apiary.ingest.v1.RelayService.TranslateSlackIDs:output_type -> apiary.ingest.v1.TranslateSlackIDsResponse
+	9,  // 19: apiary.ingest.v1.RelayService.PublishRepositoryState:output_type -> apiary.ingest.v1.PublishRepositoryStateResponse
+	16, // 20: apiary.ingest.v1.RelayService.AnnounceNotifications:output_type -> apiary.ingest.v1.AnnounceNotificationsResponse
+	12, // 21: apiary.ingest.v1.RelayService.SealWorkflowSecret:output_type -> apiary.ingest.v1.SealWorkflowSecretResponse
+	14, // 22: apiary.ingest.v1.RelayService.OpenWorkflowSecrets:output_type -> apiary.ingest.v1.OpenWorkflowSecretsResponse
+	16, // [16:23] is the sub-list for method output_type
+	9,  // [9:16] is the sub-list for method input_type
 	9,  // [9:9] is the sub-list for extension type_name
 	9,  // [9:9] is the sub-list for extension extendee
 	0,  // [0:9] is the sub-list for field type_name
@@ -1053,7 +1154,7 @@ func file_apiary_ingest_v1_relay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_relay_proto_rawDesc), len(file_apiary_ingest_v1_relay_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

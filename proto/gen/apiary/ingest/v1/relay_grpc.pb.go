@@ -23,6 +23,7 @@ const (
 	RelayService_ResolveMentions_FullMethodName        = "/apiary.ingest.v1.RelayService/ResolveMentions"
 	RelayService_TranslateSlackIDs_FullMethodName      = "/apiary.ingest.v1.RelayService/TranslateSlackIDs"
 	RelayService_PublishRepositoryState_FullMethodName = "/apiary.ingest.v1.RelayService/PublishRepositoryState"
+	RelayService_AnnounceNotifications_FullMethodName  = "/apiary.ingest.v1.RelayService/AnnounceNotifications"
 	RelayService_SealWorkflowSecret_FullMethodName     = "/apiary.ingest.v1.RelayService/SealWorkflowSecret"
 	RelayService_OpenWorkflowSecrets_FullMethodName    = "/apiary.ingest.v1.RelayService/OpenWorkflowSecrets"
 )
@@ -46,6 +47,9 @@ type RelayServiceClient interface {
 	// PublishRepositoryState publishes a hosted Git repository's refs as kind 30618, unless that event
 	// is up to date.
 	PublishRepositoryState(ctx context.Context, in *PublishRepositoryStateRequest, opts ...grpc.CallOption) (*PublishRepositoryStateResponse, error)
+	// AnnounceNotifications tells a user's open apps that the user's notification settings have changed.
+	// Delivery is best effort.
+	AnnounceNotifications(ctx context.Context, in *AnnounceNotificationsRequest, opts ...grpc.CallOption) (*AnnounceNotificationsResponse, error)
 	// SealWorkflowSecret encrypts a secret for the caller to store. Only ingest has the escrow secret.
 	SealWorkflowSecret(ctx context.Context, in *SealWorkflowSecretRequest, opts ...grpc.CallOption) (*SealWorkflowSecretResponse, error)
 	// OpenWorkflowSecrets decrypts stored secrets of one workflow. It decrypts nothing else.
@@ -100,6 +104,16 @@ func (c *relayServiceClient) PublishRepositoryState(ctx context.Context, in *Pub
 	return out, nil
 }
 
+func (c *relayServiceClient) AnnounceNotifications(ctx context.Context, in *AnnounceNotificationsRequest, opts ...grpc.CallOption) (*AnnounceNotificationsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AnnounceNotificationsResponse)
+	err := c.cc.Invoke(ctx, RelayService_AnnounceNotifications_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *relayServiceClient) SealWorkflowSecret(ctx context.Context, in *SealWorkflowSecretRequest, opts ...grpc.CallOption) (*SealWorkflowSecretResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SealWorkflowSecretResponse)
@@ -139,6 +153,9 @@ type RelayServiceServer interface {
 	// PublishRepositoryState publishes a hosted Git repository's refs as kind 30618, unless that event
 	// is up to date.
 	PublishRepositoryState(context.Context, *PublishRepositoryStateRequest) (*PublishRepositoryStateResponse, error)
+	// AnnounceNotifications tells a user's open apps that the user's notification settings have changed.
+	// Delivery is best effort.
+	AnnounceNotifications(context.Context, *AnnounceNotificationsRequest) (*AnnounceNotificationsResponse, error)
 	// SealWorkflowSecret encrypts a secret for the caller to store. Only ingest has the escrow secret.
 	SealWorkflowSecret(context.Context, *SealWorkflowSecretRequest) (*SealWorkflowSecretResponse, error)
 	// OpenWorkflowSecrets decrypts stored secrets of one workflow. It decrypts nothing else.
@@ -164,6 +181,9 @@ func (UnimplementedRelayServiceServer) TranslateSlackIDs(context.Context, *Trans
 }
 func (UnimplementedRelayServiceServer) PublishRepositoryState(context.Context, *PublishRepositoryStateRequest) (*PublishRepositoryStateResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PublishRepositoryState not implemented")
+}
+func (UnimplementedRelayServiceServer) AnnounceNotifications(context.Context, *AnnounceNotificationsRequest) (*AnnounceNotificationsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AnnounceNotifications not implemented")
 }
 func (UnimplementedRelayServiceServer) SealWorkflowSecret(context.Context, *SealWorkflowSecretRequest) (*SealWorkflowSecretResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SealWorkflowSecret not implemented")
@@ -264,6 +284,24 @@ func _RelayService_PublishRepositoryState_Handler(srv interface{}, ctx context.C
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RelayService_AnnounceNotifications_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AnnounceNotificationsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RelayServiceServer).AnnounceNotifications(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RelayService_AnnounceNotifications_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RelayServiceServer).AnnounceNotifications(ctx, req.(*AnnounceNotificationsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _RelayService_SealWorkflowSecret_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SealWorkflowSecretRequest)
 	if err := dec(in); err != nil {
@@ -322,6 +360,10 @@ var RelayService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "PublishRepositoryState",
 			Handler:    _RelayService_PublishRepositoryState_Handler,
+		},
+		{
+			MethodName: "AnnounceNotifications",
+			Handler:    _RelayService_AnnounceNotifications_Handler,
 		},
 		{
 			MethodName: "SealWorkflowSecret",

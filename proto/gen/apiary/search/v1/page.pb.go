@@ -614,7 +614,9 @@ type ChannelStatus struct {
 	// has_turns is true if an agent's turn is unfinished.
 	HasTurns bool `protobuf:"varint,7,opt,name=has_turns,json=hasTurns,proto3" json:"has_turns,omitempty"`
 	// huddles holds the running huddles.
-	Huddles       []*Huddle `protobuf:"bytes,8,rep,name=huddles,proto3" json:"huddles,omitempty"`
+	Huddles []*Huddle `protobuf:"bytes,8,rep,name=huddles,proto3" json:"huddles,omitempty"`
+	// version changes when the history of the channel or of the database does so without an event.
+	Version       string `protobuf:"bytes,9,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -703,6 +705,13 @@ func (x *ChannelStatus) GetHuddles() []*Huddle {
 		return x.Huddles
 	}
 	return nil
+}
+
+func (x *ChannelStatus) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
 }
 
 // Huddle is a running huddle.
@@ -961,7 +970,7 @@ const file_apiary_search_v1_page_proto_rawDesc = "" +
 	"\badmitted\x18\x06 \x01(\bR\badmitted\x12\x1a\n" +
 	"\breadable\x18\a \x01(\bR\breadable\x12A\n" +
 	"\fplaceholders\x18\b \x03(\v2\x1d.apiary.search.v1.PlaceholderR\fplaceholders\x129\n" +
-	"\achannel\x18\t \x01(\v2\x1f.apiary.search.v1.ChannelStatusR\achannel\"\x8d\x02\n" +
+	"\achannel\x18\t \x01(\v2\x1f.apiary.search.v1.ChannelStatusR\achannel\"\xa7\x02\n" +
 	"\rChannelStatus\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x1b\n" +
 	"\tstands_in\x18\x02 \x01(\bR\bstandsIn\x12!\n" +
@@ -971,7 +980,8 @@ const file_apiary_search_v1_page_proto_rawDesc = "" +
 	"\x06guests\x18\x05 \x03(\fR\x06guests\x12 \n" +
 	"\vdeactivated\x18\x06 \x03(\fR\vdeactivated\x12\x1b\n" +
 	"\thas_turns\x18\a \x01(\bR\bhasTurns\x122\n" +
-	"\ahuddles\x18\b \x03(\v2\x18.apiary.search.v1.HuddleR\ahuddles\"\x8d\x01\n" +
+	"\ahuddles\x18\b \x03(\v2\x18.apiary.search.v1.HuddleR\ahuddles\x12\x18\n" +
+	"\aversion\x18\t \x01(\tR\aversion\"\x8d\x01\n" +
 	"\x06Huddle\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x129\n" +
 	"\x05peers\x18\x02 \x03(\v2#.apiary.search.v1.Huddle.PeersEntryR\x05peers\x1a8\n" +

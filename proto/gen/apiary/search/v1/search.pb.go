@@ -102,8 +102,10 @@ type QueryRequest struct {
 	// want_completeness asks for QueryResponse.completeness, which costs up to one more row per filter.
 	// A resume and a full-text search ignore it.
 	WantCompleteness bool `protobuf:"varint,9,opt,name=want_completeness,json=wantCompleteness,proto3" json:"want_completeness,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// want_status asks for QueryResponse.status. The request must have one channel, and no filters.
+	WantStatus    bool `protobuf:"varint,10,opt,name=want_status,json=wantStatus,proto3" json:"want_status,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *QueryRequest) Reset() {
@@ -181,6 +183,13 @@ func (x *QueryRequest) GetChannels() []string {
 func (x *QueryRequest) GetWantCompleteness() bool {
 	if x != nil {
 		return x.WantCompleteness
+	}
+	return false
+}
+
+func (x *QueryRequest) GetWantStatus() bool {
+	if x != nil {
+		return x.WantStatus
 	}
 	return false
 }
@@ -291,8 +300,11 @@ type QueryResponse struct {
 	// unlisted_channels is set in the first response. A filter asks for these channels' member lists by the
 	// principal's key, which is a member that the stored lists omit. Each counts toward that filter's limit.
 	UnlistedChannels []string `protobuf:"bytes,11,rep,name=unlisted_channels,json=unlistedChannels,proto3" json:"unlisted_channels,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// status describes the request's channel at position, if the request asked for it and the principal
+	// can read the channel.
+	Status        *ChannelStatus `protobuf:"bytes,12,opt,name=status,proto3" json:"status,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *QueryResponse) Reset() {
@@ -370,6 +382,13 @@ func (x *QueryResponse) GetAdmitted() bool {
 func (x *QueryResponse) GetUnlistedChannels() []string {
 	if x != nil {
 		return x.UnlistedChannels
+	}
+	return nil
+}
+
+func (x *QueryResponse) GetStatus() *ChannelStatus {
+	if x != nil {
+		return x.Status
 	}
 	return nil
 }
@@ -1469,7 +1488,7 @@ var File_apiary_search_v1_search_proto protoreflect.FileDescriptor
 
 const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/page.proto\x1a\x1bapiary/search/v1/text.proto\"\xc8\x02\n" +
+	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/page.proto\x1a\x1bapiary/search/v1/text.proto\"\xe9\x02\n" +
 	"\fQueryRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
@@ -1477,7 +1496,10 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x06paging\x18\x04 \x03(\v2\x18.apiary.search.v1.PagingR\x06paging\x120\n" +
 	"\x05after\x18\x05 \x01(\v2\x1a.apiary.common.v1.PositionR\x05after\x12\x1a\n" +
 	"\bchannels\x18\b \x03(\tR\bchannels\x12+\n" +
-	"\x11want_completeness\x18\t \x01(\bR\x10wantCompleteness\"\xac\x01\n" +
+	"\x11want_completeness\x18\t \x01(\bR\x10wantCompleteness\x12\x1f\n" +
+	"\vwant_status\x18\n" +
+	" \x01(\bR\n" +
+	"wantStatus\"\xac\x01\n" +
 	"\x06Paging\x12\x19\n" +
 	"\bafter_id\x18\x01 \x01(\fR\aafterId\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x16\n" +
@@ -1485,7 +1507,7 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\fnewest_first\x18\x05 \x01(\bR\vnewestFirst\x12$\n" +
 	"\vby_programs\x18\x06 \x01(\bH\x00R\n" +
 	"byPrograms\x88\x01\x01B\x0e\n" +
-	"\f_by_programs\"\xb7\x02\n" +
+	"\f_by_programs\"\xf0\x02\n" +
 	"\rQueryResponse\x126\n" +
 	"\bposition\x18\x01 \x01(\v2\x1a.apiary.common.v1.PositionR\bposition\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\fR\x06events\x12\x1c\n" +
@@ -1494,7 +1516,8 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\fcompleteness\x18\t \x01(\x0e2\x1e.apiary.search.v1.CompletenessR\fcompleteness\x12\x1a\n" +
 	"\badmitted\x18\n" +
 	" \x01(\bR\badmitted\x12+\n" +
-	"\x11unlisted_channels\x18\v \x03(\tR\x10unlistedChannels\"\x9d\x01\n" +
+	"\x11unlisted_channels\x18\v \x03(\tR\x10unlistedChannels\x127\n" +
+	"\x06status\x18\f \x01(\v2\x1f.apiary.search.v1.ChannelStatusR\x06status\"\x9d\x01\n" +
 	"\x0eListIDsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
@@ -1636,12 +1659,13 @@ var file_apiary_search_v1_search_proto_goTypes = []any{
 	(*v1.Principal)(nil),             // 19: apiary.common.v1.Principal
 	(*v1.Filter)(nil),                // 20: apiary.common.v1.Filter
 	(*v1.Position)(nil),              // 21: apiary.common.v1.Position
-	(*SearchTextRequest)(nil),        // 22: apiary.search.v1.SearchTextRequest
-	(*QueryGraphRequest)(nil),        // 23: apiary.search.v1.QueryGraphRequest
-	(*ReadPageRequest)(nil),          // 24: apiary.search.v1.ReadPageRequest
-	(*SearchTextResponse)(nil),       // 25: apiary.search.v1.SearchTextResponse
-	(*QueryGraphResponse)(nil),       // 26: apiary.search.v1.QueryGraphResponse
-	(*ReadPageResponse)(nil),         // 27: apiary.search.v1.ReadPageResponse
+	(*ChannelStatus)(nil),            // 22: apiary.search.v1.ChannelStatus
+	(*SearchTextRequest)(nil),        // 23: apiary.search.v1.SearchTextRequest
+	(*QueryGraphRequest)(nil),        // 24: apiary.search.v1.QueryGraphRequest
+	(*ReadPageRequest)(nil),          // 25: apiary.search.v1.ReadPageRequest
+	(*SearchTextResponse)(nil),       // 26: apiary.search.v1.SearchTextResponse
+	(*QueryGraphResponse)(nil),       // 27: apiary.search.v1.QueryGraphResponse
+	(*ReadPageResponse)(nil),         // 28: apiary.search.v1.ReadPageResponse
 }
 var file_apiary_search_v1_search_proto_depIdxs = []int32{
 	19, // 0: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
@@ -1650,38 +1674,39 @@ var file_apiary_search_v1_search_proto_depIdxs = []int32{
 	21, // 3: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
 	21, // 4: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
 	0,  // 5: apiary.search.v1.QueryResponse.completeness:type_name -> apiary.search.v1.Completeness
-	19, // 6: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
-	20, // 7: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
-	19, // 8: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
-	20, // 9: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
-	18, // 10: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	13, // 11: apiary.search.v1.CheckAccessRequest.channel_checks:type_name -> apiary.search.v1.ChannelCheck
-	17, // 12: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
-	16, // 13: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
-	14, // 14: apiary.search.v1.CheckAccessResponse.channel_permissions:type_name -> apiary.search.v1.ChannelPermission
-	1,  // 15: apiary.search.v1.SearchService.Query:input_type -> apiary.search.v1.QueryRequest
-	22, // 16: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
-	23, // 17: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
-	24, // 18: apiary.search.v1.SearchService.ReadPage:input_type -> apiary.search.v1.ReadPageRequest
-	6,  // 19: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
-	4,  // 20: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
-	8,  // 21: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
-	10, // 22: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
-	12, // 23: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
-	3,  // 24: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
-	25, // 25: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
-	26, // 26: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
-	27, // 27: apiary.search.v1.SearchService.ReadPage:output_type -> apiary.search.v1.ReadPageResponse
-	7,  // 28: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
-	5,  // 29: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
-	9,  // 30: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
-	11, // 31: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
-	15, // 32: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
-	24, // [24:33] is the sub-list for method output_type
-	15, // [15:24] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	22, // 6: apiary.search.v1.QueryResponse.status:type_name -> apiary.search.v1.ChannelStatus
+	19, // 7: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
+	20, // 8: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
+	19, // 9: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
+	20, // 10: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
+	18, // 11: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	13, // 12: apiary.search.v1.CheckAccessRequest.channel_checks:type_name -> apiary.search.v1.ChannelCheck
+	17, // 13: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
+	16, // 14: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
+	14, // 15: apiary.search.v1.CheckAccessResponse.channel_permissions:type_name -> apiary.search.v1.ChannelPermission
+	1,  // 16: apiary.search.v1.SearchService.Query:input_type -> apiary.search.v1.QueryRequest
+	23, // 17: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
+	24, // 18: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
+	25, // 19: apiary.search.v1.SearchService.ReadPage:input_type -> apiary.search.v1.ReadPageRequest
+	6,  // 20: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
+	4,  // 21: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
+	8,  // 22: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
+	10, // 23: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
+	12, // 24: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
+	3,  // 25: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
+	26, // 26: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
+	27, // 27: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
+	28, // 28: apiary.search.v1.SearchService.ReadPage:output_type -> apiary.search.v1.ReadPageResponse
+	7,  // 29: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
+	5,  // 30: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
+	9,  // 31: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
+	11, // 32: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
+	15, // 33: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
+	25, // [25:34] is the sub-list for method output_type
+	16, // [16:25] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_search_proto_init() }

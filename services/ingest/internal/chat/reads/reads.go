@@ -210,17 +210,28 @@ func arguments(seals sealer, marks []api.Mark) (args markArgs, err error) {
 	return args, nil
 }
 
-// notify sends an ephemeral event that only reader can receive.
+// notify tells reader's devices about marks.
 func (s *Server) notify(ctx context.Context, community tenant.ID, reader nostr.PubKey, update api.ReadUpdate) error {
-	if s.Key == nil || len(update.Marks) == 0 {
+	if len(update.Marks) == 0 {
 		return nil
 	}
 	content, err := json.Marshal(update)
 	if err != nil {
 		return err
 	}
+	return s.Tell(ctx, community, reader, nostr.KindReadPositions, string(content))
+}
+
+// Tell sends an ephemeral event of kind k, which only reader must be able to receive. The caller must have just
+// checked reader's access. Without a relay key, it does nothing.
+func (s *Server) Tell(
+	ctx context.Context, community tenant.ID, reader nostr.PubKey, k nostr.Kind, content string,
+) error {
+	if s.Key == nil {
+		return nil
+	}
 	ev := &nostr.Event{
-		Kind: nostr.KindReadPositions, CreatedAt: s.Now().Unix(), Content: string(content),
+		Kind: k, CreatedAt: s.Now().Unix(), Content: content,
 		// Clients would drop a second update with the same ID.
 		Tags: nostr.Tags{{"p", reader.String()}, {"nonce", rand.Text()}},
 	}
@@ -229,7 +240,7 @@ func (s *Server) notify(ctx context.Context, community tenant.ID, reader nostr.P
 	}
 	ve := &policy.ValidatedEvent{Event: ev}
 	ve.Community = community
-	// The header needs no access versions, because sqlMark has just checked the access of the only recipient.
+	// The header needs no access versions, because the caller has just checked the access of the only recipient.
 	header := events.NewHeader(ve, &policy.State{}, policy.Channel{})
 	envelope := &commonv1.Envelope{Header: header, Raw: ev.AppendJSON(nil)}
 	payload, err := proto.Marshal(&busv1.EnvelopeBatch{Envelopes: []*commonv1.Envelope{envelope}})

@@ -85,6 +85,7 @@ type transaction struct {
 	skipped     map[tenant.ID]bool          // those communities
 	threads     map[policy.EventKey]*thread // changed threads by root; empty without a relay key
 	due         []*entry                    // stored reminders to republish
+	notices     []*entry                    // of changed histories
 	records     []*busv1.AuditRecord
 	revocations []txn.Revocation
 	changes     map[tenant.ID][]*busv1.AccessChange // by community

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/journal"
 	"github.com/apiary-relay/apiary/pkg/model/tenant"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
@@ -115,6 +116,13 @@ func journalRemoval(ctx context.Context, tx *txn.Tx, st storedEvent, reversed bo
 
 func (t *transaction) setHidden(ctx context.Context, tx *txn.Tx, ev *nostr.Event, hidden bool) error {
 	st := newStoredEvent(tx.Community, ev)
+	if hidden && kind.Of(ev.Kind).Sender == kind.Relay { // no system message announces this removal
+		b := &pgx.Batch{}
+		t.raiseHistory(b, causeRemoved, st)
+		if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+			return err
+		}
+	}
 	threads, err := sqlSetHidden(setHiddenArgs{
 		Community: tx.Community, ID: ev.ID, Target: st.target, Kinds: policy.DependentKinds, Hidden: hidden, Now: tx.Now,
 	}).All(ctx, tx.Conn)
@@ -125,6 +133,8 @@ func (t *transaction) setHidden(ctx context.Context, tx *txn.Tx, ev *nostr.Event
 	queueExpireDependents(b, []storedEvent{st}) // those beyond the statement's limit
 	if hidden {
 		queuePinsDue(b, st)
+	} else {
+		t.raiseHistory(b, causeAdded, st)
 	}
 	switch {
 	case ev.Kind == nostr.KindMessageEdit && st.target != nil:

@@ -123,7 +123,7 @@ func NextPage(page []Candidate, limit int) (positions []int64, next int64) {
 func (s *Store) EraseAt(
 	ctx context.Context, community tenant.ID, positions []int64, advance stmt.Command, before ...stmt.Command,
 ) (advanced bool, err error) {
-	_, err = s.eraseLocked(ctx, community, sqlEventsAt(community, positions), func(b *pgx.Batch) {
+	_, err = s.eraseLocked(ctx, community, causeErased, sqlEventsAt(community, positions), func(b *pgx.Batch) {
 		for _, command := range before {
 			command.Queue(b)
 		}
@@ -138,12 +138,12 @@ func (s *Store) EraseAt(
 // EraseSelected erases the events that query returns, and returns their number. It holds the community lock, so
 // query should look up at most ErasePage events by their keys.
 func (s *Store) EraseSelected(ctx context.Context, community tenant.ID, query *stmt.Rows[Row]) (int, error) {
-	return s.eraseLocked(ctx, community, query, func(*pgx.Batch) {})
+	return s.eraseLocked(ctx, community, causeRemoved, query, func(*pgx.Batch) {})
 }
 
 // eraseLocked is like EraseSelected, and also sends the statements that queue adds.
 func (s *Store) eraseLocked(
-	ctx context.Context, community tenant.ID, query *stmt.Rows[Row], queue func(*pgx.Batch),
+	ctx context.Context, community tenant.ID, why cause, query *stmt.Rows[Row], queue func(*pgx.Batch),
 ) (int, error) {
 	var list []storedEvent
 	err := s.InTx(ctx, func(conn *pgx.Conn) error {
@@ -155,10 +155,16 @@ func (s *Store) eraseLocked(
 		if err := conn.SendBatch(ctx, b).Close(); err != nil {
 			return err
 		}
-		return erase(ctx, conn, list)
+		b = &pgx.Batch{}
+		queueRaiseHistory(b, why, list...)
+		queueErase(b, list, true)
+		return conn.SendBatch(ctx, b).Close()
 	})
 	if err != nil {
 		return 0, fmt.Errorf("erase events: %w", err)
+	}
+	if len(list) > 0 {
+		s.cfg.OnHistoryChange()
 	}
 	return len(list), nil
 }

@@ -48,6 +48,8 @@ type Config struct {
 	OnRevoke func(context.Context, txn.Revocation)
 	// OnRoster is called for each changed huddle roster after its commit. Later commits wait for it.
 	OnRoster func(context.Context, *busv1.HuddleRoster)
+	// OnHistoryChange is called after a commit that may have left work for AnnounceChanges. It must not block.
+	OnHistoryChange func()
 	// Meter may be nil.
 	Meter metric.Meter
 }
@@ -67,6 +69,9 @@ type Store struct {
 // New returns a Store that uses pool.
 func New(pool *pgxpool.Pool, cfg Config) *Store {
 	cfg.MaxEraseBytes = cmp.Or(cfg.MaxEraseBytes, defaultMaxEraseBytes)
+	if cfg.OnHistoryChange == nil {
+		cfg.OnHistoryChange = func() {}
+	}
 	slots := max(int(pool.Config().MaxConns)/NonBatchPoolDivisor, 1)
 	return &Store{
 		DB: txn.DB{Pool: pool}, cfg: cfg, cache: authstate.NewCache(), budgets: newBudgets(cfg.DailyBytes),

@@ -76,9 +76,12 @@ func (t *transaction) write(ctx context.Context, conn *pgx.Conn) error {
 	if err != nil {
 		return err
 	}
-	unstored := slices.Concat(summaries, t.due)
+	unstored := slices.Concat(summaries, t.due, t.notices)
 	a := t.queueAppend(b, stored, unstored, nil)
 	queueInsertReplies(b, stored)
+	if t.imported {
+		t.raiseImported(b, stored)
+	}
 	if err := t.queueRecords(b, stored); err != nil {
 		return err
 	}
@@ -108,6 +111,7 @@ func (t *transaction) queueEffects(b *pgx.Batch, e *entry) {
 		queuePinsDue(b, e.erase...)
 		t.auditDeletion(e)
 	case e.Vanish != nil:
+		t.raiseHistory(b, causeErased, e.erase...)
 		queueErase(b, e.erase, true)
 		vanishRequest{e.Community, e.Event.PubKey, e.Event.CreatedAt}.queueRecord(b, e.Event.ID)
 		t.audit(e, audit.UserVanished, audit.User(e.Event.PubKey))
@@ -140,7 +144,7 @@ func (t *transaction) queueRecords(b *pgx.Batch, stored []*entry) error {
 	return commitlog.QueueAudit(b, t.records...)
 }
 
-// queueAppend appends events to their logs, followed by the summaries and due reminders in unstored.
+// queueAppend appends events to their logs, followed by the summaries, due reminders and notices in unstored.
 // It sets each entry's seq, relative to the start of the append.
 func (t *transaction) queueAppend(b *pgx.Batch, stored, unstored []*entry, cached *commitlog.Cached) *commitlog.Append {
 	a := &commitlog.Append{Imported: t.imported, Cached: cached}
@@ -173,6 +177,9 @@ func (t *transaction) queueAppend(b *pgx.Batch, stored, unstored []*entry, cache
 		if e.dueAt == 0 {
 			entryType = "summary"
 			body = commitlog.Pack(e.Raw)
+		}
+		if e.Event.Kind == nostr.KindHistoryChanged {
+			entryType = "notice"
 		}
 		l := logs[e.Community]
 		sqlInsertEntry(insertEntryArgs{
