@@ -356,7 +356,7 @@ test("so does a burst of huddles, agents' progress, settings, pins, approvals or
   await expect(page.getByRole("main")).toContainText("version 299.");
 });
 
-test("switching windows refreshes preferences once a minute, and counts once in ten", async ({
+test("preferences arrive live, and switching windows refreshes only twice an hour", async ({
   owner,
   newPage,
 }) => {
@@ -373,16 +373,17 @@ test("switching windows refreshes preferences once a minute, and counts once in 
     paths.map((path) => requests.filter((request) => request === path).length);
   const paths = ["/api/unread", "/api/notifications", "/api/history"];
   await returnAfter(0);
-  expect(timesOf(await tab.finish(), ...paths)).toEqual([0, 1, 1]);
+  expect(await tab.finish()).toEqual([]);
 
   await owner.post("/api/notifications/preferences", { channels: { [h]: "none" } });
-  for (const _ of range(3)) await returnAfter(11_000);
-  expect(tab.requests).toEqual([]);
-  expect(timesOf(await tab.finish(), ...paths)).toEqual([0, 1, 1]);
+  await tab.receive(`"kind":${Kind.NotificationsChanged}`);
+  expect(await tab.finish()).toEqual(["/api/notifications"]);
   await expect(link(tab.page, h)).toHaveAttribute("data-quiet", "true");
 
-  await returnAfter(9 * 60_000);
-  expect(timesOf(await tab.finish(), ...paths)).toEqual([1, 1, 1]);
+  for (const _ of range(2)) await returnAfter(11 * 60_000);
+  expect(timesOf(await tab.finish(), ...paths)).toEqual([0, 0, 0]);
+  await returnAfter(11 * 60_000);
+  expect(timesOf(await tab.finish(), ...paths)).toEqual([1, 1, 0]);
 });
 
 test("the names of those who reacted load on hover, and in a phone's sheet", async ({ owner, newPage }) => {

@@ -57,6 +57,7 @@ export async function startCluster(smtpUrl?: string) {
     APIARY_GATEWAY_OPERATOR_KEYS: getPublicKey(operatorSecret),
     APIARY_WORKFLOW_PUSH_ALLOW: "127.0.0.1",
     APIARY_WORKFLOW_WEBHOOK_ALLOW: "127.0.0.1",
+    APIARY_INGEST_EXPIRY_INTERVAL: "2s",
     APIARY_INGEST_SIGN_IN_ALLOW: "127.0.0.1",
     APIARY_INGEST_JOIN_TERMS: "Be **kind**, and keep customer data out of open channels.",
     ...(smtpUrl && { APIARY_WORKFLOW_SMTP_URL: smtpUrl, APIARY_WORKFLOW_SMTP_FROM: "apiary@example.com" }),

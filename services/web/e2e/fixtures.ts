@@ -236,3 +236,10 @@ export async function longPress(target: Locator) {
   await devtools.send("Input.dispatchTouchEvent", { type: "touchEnd", touchPoints: [] });
   return sheet;
 }
+
+/** Raises the events of a return to the window from another tab. */
+export const returnTo = (page: Page) =>
+  page.evaluate(() => {
+    document.dispatchEvent(new Event("visibilitychange", { bubbles: true }));
+    dispatchEvent(new Event("focus"));
+  });

@@ -1,4 +1,5 @@
-// An open tab shows what a fresh one shows. SEEDS=20 tries more random histories.
+// An open tab shows what a fresh one shows. SEEDS=20 tries more random histories. DROP=added, removed or erased
+// withholds the notices with that cause from the random test, which must then fail.
 
 import { expect, type Page, type Route } from "@playwright/test";
 import * as fc from "fast-check";
@@ -6,12 +7,11 @@ import { encrypt, getConversationKey } from "nostr-tools/nip44";
 import type { Client } from "../demo/client";
 import { Kind, now } from "../src/relay/events";
 import { replica, run } from "./cluster";
-import { button, composer, link, message, openAs, say, test } from "./fixtures";
+import { button, composer, link, message, openAs, returnTo, say, test } from "./fixtures";
 
 const h = "general";
 const replyTo = (parent: string) => ({ h, e: [parent, "", "reply"] });
 const pane = (page: Page, name: string) => page.getByRole("region", { name, exact: true });
-const returnTo = (page: Page) => page.evaluate(() => dispatchEvent(new Event("focus")));
 
 function operate({ origin }: Client, command: string[], ...args: string[]) {
   run(
@@ -33,6 +33,30 @@ async function whileOffline(page: Page, action: () => Promise<unknown>) {
   await action();
   await page.context().setOffline(false);
   await expect(page.getByText(/Reconnecting|Catching up/)).toBeHidden();
+}
+
+/** Keeps the relay's frames that match from reaching a page. */
+const withhold = (page: Page, matches: (frame: string) => boolean) =>
+  page.routeWebSocket(/./, (socket) =>
+    socket.connectToServer().onMessage((frame) => {
+      if (!matches(String(frame))) socket.send(frame);
+    }),
+  );
+
+/** Collects a page's requests and frames that could reach Postgres. */
+function recordReads(page: Page) {
+  const sent: string[] = [];
+  page.on("request", (request) => {
+    const { pathname } = new URL(request.url());
+    if (request.resourceType() === "fetch" && !pathname.startsWith("/assets/")) sent.push(pathname);
+  });
+  page.on("websocket", (socket) =>
+    socket.on("framesent", ({ payload }) => {
+      const [label, id, filter] = JSON.parse(String(payload));
+      if (id !== "probe") sent.push(filter?.status ? "REQ with status" : label);
+    }),
+  );
+  return sent;
 }
 
 test.beforeEach(async ({ owner }) => {
@@ -72,7 +96,7 @@ test("a reconnect shows missed replies, and keeps what is newer than its page", 
   expect(await row?.evaluate((article) => article.isConnected)).toBe(true);
 });
 
-test("returning to the window removes an erased person", async ({ owner, newPage }) => {
+test("an erased person leaves an open tab", async ({ owner, newPage }) => {
   const sam = await owner.addMember("Sam");
   await owner.publish(Kind.PutUser, { h, p: sam.pubkey });
   const q = await sam.publish(Kind.Chat, { h }, "personal");
@@ -82,7 +106,6 @@ test("returning to the window removes an erased person", async ({ owner, newPage
   const page = await openAs(await newPage(), owner);
   await expect(message(page, "quoting")).toContainText(/Sam.*personal.*🎉.*1 reply/s);
   erase(sam);
-  await returnTo(page);
   await expect(page.getByRole("log")).not.toContainText(/Sam|personal|🎉|reply/);
   await expect.poll(() => page.evaluate(() => localStorage.getItem("profiles"))).not.toContain("Sam");
 });
@@ -97,9 +120,11 @@ test("a deleted message takes the notice of its edit along", async ({ owner, new
   await expect(page.getByText("No messages yet")).toBeVisible();
 });
 
-test("opening a channel again shows a restored message", async ({ owner, newPage }) => {
+test("a channel's version reveals a restore whose notice has not arrived", async ({ owner, newPage }) => {
   const e = await (await owner.addMember("Sam")).publish(Kind.Chat, { h }, "harmless");
-  const page = await openAs(await newPage(), owner);
+  const page = await newPage();
+  await withhold(page, (frame) => frame.includes(`"kind":${Kind.HistoryChanged}`));
+  await openAs(page, owner);
   await expect(message(page, "harmless")).toBeVisible();
   await owner.publish(Kind.DeleteEvent, { h, e });
   await expect(message(page, "harmless")).toBeHidden();
@@ -154,10 +179,7 @@ test("the reader's place outlasts changes above it, and a long absence", async (
   expect(await element?.evaluate((article) => article.isConnected)).toBe(true);
 });
 
-test("only a visible tab fetches, and switching windows costs one page a minute", async ({
-  owner,
-  newPage,
-}) => {
+test("only a visible tab fetches after a reconnect", async ({ owner, newPage }) => {
   const page = await newPage();
   await page.clock.install();
   let pages = 0;
@@ -181,13 +203,56 @@ test("only a visible tab fetches, and switching windows costs one page a minute"
   await expectPages(1);
   await setVisibility("visible");
   await expectPages(2);
-  for (let i = 0; i < 5; i++) {
-    await page.clock.fastForward(1000);
-    await returnTo(page);
-  }
-  await expectPages(2);
-  await page.clock.fastForward("01:00");
-  await expectPages(3);
+});
+
+test("a return and ten idle minutes read nothing, and a reopen only subscribes", async ({
+  owner,
+  newPage,
+}) => {
+  const sam = await owner.addMember("Sam");
+  await sam.publish(Kind.OpenConversation, { p: owner.pubkey });
+  const q = await owner.publish(Kind.Chat, { h: "sales" }, "figures");
+  await owner.publish(Kind.Chat, { h, q }, "quoting");
+  const page = await newPage();
+  await page.clock.install();
+  const sent = recordReads(page);
+  await openAs(page, owner, "/channels/sales");
+  await expect(message(page, "figures")).toBeVisible();
+  const sidebar = page.getByRole("navigation");
+  await link(sidebar, h).click();
+  await expect(message(page, "quoting")).toContainText("figures");
+  const idle = async (seconds: number) => {
+    for (let passed = 0; passed < seconds; passed += 20) {
+      await page.clock.runFor(20_000);
+      // A frame from the relay keeps the app from taking the socket for dead.
+      const text = `status ${Math.random()}`;
+      await sam.publish(Kind.UserStatus, { d: "other" }, text, now() + passed);
+    }
+  };
+  await idle(40);
+  await returnTo(page);
+  await idle(20);
+  sent.length = 0;
+
+  await idle(600);
+  await returnTo(page);
+  await idle(20);
+  expect(sent).toEqual([]);
+
+  await link(sidebar, "sales").click();
+  await expect(message(page, "figures")).toBeVisible();
+  await link(sidebar, h).click();
+  await expect(message(page, "quoting")).toContainText("figures");
+  await idle(20);
+  expect(sent).toEqual(["CLOSE", "REQ with status", "CLOSE", "REQ with status"]);
+});
+
+test("a mention arrives from a channel that the user has not joined", async ({ owner, newPage }) => {
+  const sam = await owner.addMember("Sam");
+  const page = await openAs(await newPage(), sam, "/inbox");
+  await expect(page.getByText("You are all caught up")).toBeVisible();
+  await owner.publish(Kind.Chat, { h: "sales", p: sam.pubkey }, "live");
+  await expect(page.getByRole("main")).toContainText("live");
 });
 
 test("a reply appears live in its thread, whatever its tags", async ({ owner, newPage }) => {
@@ -289,11 +354,31 @@ function randomActions(owner: Client, reader: Client, people: Client[], root: st
       await owner.publish(Kind.DeleteEvent, { h, e: pick(messages, n).id });
       removed.push(pick(messages, n).id);
     },
+    async expire(n: number) {
+      const expiration = now() + 3;
+      const id = await owner.publish(
+        Kind.Chat,
+        { h, p: reader.pubkey, expiration: String(expiration) },
+        `brief ${n}`,
+      );
+      await expect.poll(() => owner.post("/query", [{ ids: [id] }])).toEqual([]);
+    },
+    leave: () => owner.publish(Kind.RemoveUser, { h: "secret", p: reader.pubkey }),
+    /** Removes a new message and restores it, so that the restore is certain to show. */
+    async misjudge(n: number) {
+      await write(n, { h, p: reader.pubkey });
+      const e = messages.at(-1)?.id as string;
+      await owner.publish(Kind.DeleteEvent, { h, e });
+      restore(owner, e);
+    },
     async restore() {
       for (const id of removed.splice(-1)) restore(owner, id);
     },
     async erase(n: number) {
-      for (const person of people.splice(n % people.length, 1)) erase(person);
+      for (const person of people.splice(n % people.length, 1)) {
+        await person.publish(Kind.Chat, { h, p: reader.pubkey }, `last words ${n}`);
+        erase(person);
+      }
     },
   };
 }
@@ -331,17 +416,24 @@ for (let seed = 1; seed <= Number(process.env.SEEDS ?? 1); seed++) {
     await owner.publish(Kind.Chat, { h }, "welcome");
     const root = await (people[0] as Client).publish(Kind.Chat, { h }, "question");
     await owner.publish(Kind.Chat, { ...replyTo(root), q: root }, "following");
+    await owner.publish(Kind.CreateChannel, { h: "secret", name: "secret", visibility: "private" });
+    await owner.publish(Kind.PutUser, { h: "secret", p: reader.pubkey });
+    await owner.publish(Kind.Chat, { h: "secret", p: reader.pubkey }, "confidential");
+    const newTab = async () => {
+      const page = await newPage({ viewport: { width: 1200, height: 4800 } });
+      const { DROP } = process.env;
+      if (DROP) await withhold(page, (frame) => frame.includes(`["cause","${DROP}"]`));
+      return page;
+    };
     const open = async () => {
-      const page = await openAs(await newPage({ viewport: { width: 1200, height: 2400 } }), owner);
+      const page = await openAs(await newTab(), owner);
       await page.goto(`${owner.origin}/#/channels/${h}/${root}`);
       for (const text of ["welcome", "following"]) await expect(message(page, text).first()).toBeVisible();
       return page;
     };
     await reader.post("/api/read", { marks: [{ channel: h, thread: root, follow: true }] });
     const openInbox = async () => {
-      const page = await newPage({ viewport: { width: 1200, height: 2400 } });
-      await page.clock.install();
-      await openAs(page, reader, "/inbox");
+      const page = await openAs(await newTab(), reader, "/inbox");
       await expect(pane(page, "Unread channels")).toContainText("#sales");
       return page;
     };
@@ -364,7 +456,7 @@ for (let seed = 1; seed <= Number(process.env.SEEDS ?? 1); seed++) {
     ] as const;
     const act = async (...last: (keyof typeof actions)[]) => {
       const names: (keyof typeof actions)[] = Array.from(
-        { length: 12 },
+        { length: 6 },
         () => usual[random() % usual.length] ?? "post",
       );
       const overview = ["elsewhere", "mention", "arrange", "read"] as const;
@@ -391,9 +483,10 @@ for (let seed = 1; seed <= Number(process.env.SEEDS ?? 1); seed++) {
     await act("remove");
     await whileOffline(page, () => whileOffline(inbox, () => act("restore", seed % 2 ? "erase" : "remove")));
     await compare();
-    await act("restore", seed % 2 ? "remove" : "erase");
-    await inbox.clock.fastForward("10:00"); // a return loads the counts only if they are this old
-    for (const tab of [page, inbox]) await returnTo(tab);
-    await compare();
+    // Each of these ends with a change that only its own signal reports.
+    for (const last of ["misjudge", "expire", "erase", "leave"] as const) {
+      await act(last);
+      await compare();
+    }
   });
 }

@@ -170,7 +170,11 @@ test("of 120 unread channels, the inbox fetches only the previews on screen", as
   });
 
   await expectOnlyOnScreen(() => cards(page).last().scrollIntoViewIfNeeded());
-  await expectOnlyOnScreen(() => page.evaluate(() => dispatchEvent(new Event("focus"))));
+  await expectOnlyOnScreen(async () => {
+    await page.context().setOffline(true);
+    await expect(page.getByText("Reconnecting")).toBeVisible();
+    await page.context().setOffline(false);
+  });
   await sam.publish(Kind.RemoveUser, { h: "secret", p: owner.pubkey });
   await expect(card(page, "secret")).toHaveCount(0);
   await button(page, "Mark all as read").click();

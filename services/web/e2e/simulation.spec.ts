@@ -5,7 +5,7 @@ import { bytesToHex } from "nostr-tools/utils";
 import { Kind } from "../src/relay/events";
 import type { ChannelPage } from "../src/relay/schema";
 import { run } from "./cluster";
-import { composer, link, message, openAs, test } from "./fixtures";
+import { composer, link, message, openAs, returnTo, test } from "./fixtures";
 
 /** The fields whose values differ between two tabs, and cost the relay the same. */
 const incidental = ["cursor", "since", "client", "message", "around"];
@@ -28,7 +28,9 @@ function describe([label, first, ...rest]: unknown[]): string {
   return `${label} ${pathname}?${searchParams} ${rest[0] ? canonical(JSON.parse(String(rest[0]))) : ""}`;
 }
 
-/** Collects what a page sends, apart from its login, and the probes that a jump of the clock causes. */
+const probe = describe(["REQ", "probe", { ids: [] }]);
+
+/** Collects what a page sends, apart from its login. */
 function record(page: Page) {
   const sent: string[] = [];
   page.on("request", (request) => {
@@ -41,7 +43,7 @@ function record(page: Page) {
   page.on("websocket", (socket) =>
     socket.on("framesent", ({ payload }) => {
       const frame = JSON.parse(String(payload));
-      if (frame[0] !== "AUTH" && frame[1] !== "probe") sent.push(describe(frame));
+      if (frame[0] !== "AUTH") sent.push(describe(frame));
     }),
   );
   return sent;
@@ -84,7 +86,10 @@ test("the simulated app sends the requests of the real one", async ({ owner, new
   async function compare(step: string, action: () => Promise<unknown>, ignored?: string) {
     await action();
     const expected = simulated[step]?.map(describe).sort();
-    const compared = () => sent.filter((request) => !ignored || !request.startsWith(ignored)).sort();
+    // A jump of the clock causes a probe too.
+    const isCompared = (request: string) =>
+      request === probe ? step === "return" : !ignored || !request.startsWith(ignored);
+    const compared = () => sent.filter(isCompared).sort();
     await expect.poll(compared, { message: step }).toEqual(expected);
     sent.length = 0;
   }
@@ -100,7 +105,9 @@ test("the simulated app sends the requests of the real one", async ({ owner, new
     live = await ada.publish(Kind.Chat, { h: "second" }, "live");
   });
   await compare("idle minute", () => page.clock.fastForward(60_000));
-  await compare("return", () => page.evaluate(() => dispatchEvent(new Event("focus"))));
+  await compare("reopen", () => link(sidebar, "first").click());
+  await compare("reopen again", () => link(sidebar, "second").click());
+  await compare("return", () => returnTo(page));
 
   await compare("burst of reactions", async () => {
     for (const person of crowd) await person.publish(Kind.Reaction, { h: "second", e: live }, "🎉");

@@ -74,6 +74,7 @@ test("no change of members, role or huddle falls between a page and the subscrip
   await expect(button(page, "Join huddle")).toBeVisible();
 
   await leave();
+  await page.reload(); // a channel that is still loaded needs no page
   await openWhile(page, owner, "large", async () => {
     await endHuddle();
     await owner.publish(Kind.PutUser, { h: "large", p: sam.pubkey, role: "admin" });

@@ -40,6 +40,8 @@ type Subscription struct {
 	OneShot bool
 	// Resumable asks for cursors, and continues from the latest one.
 	Resumable bool
+	// Status asks for the status of the subscription's channel, unless it continues from a cursor.
+	Status bool
 
 	// OnEvent receives each event. live is false for a stored or replayed event.
 	OnEvent func(frame wire.RelayFrame, live bool)
@@ -277,6 +279,9 @@ func (s *Socket) subscribe(ctx context.Context, sub *Subscription, onClosed func
 		if i == 0 && sub.Resumable {
 			f = f.With("cursor", cursor)
 		}
+		if i == 0 && sub.Status && cursor == "" {
+			f = f.With("status", true)
+		}
 		fields = append(fields, f)
 	}
 	frame, err := json.Marshal(fields)
@@ -293,18 +298,29 @@ func (s *Socket) subscribe(ctx context.Context, sub *Subscription, onClosed func
 	return s.exchange(ctx, frame, req.result)
 }
 
+// Probe sends a filter that cannot match. The gateway answers it by itself, and keeps no subscription.
+func (s *Socket) Probe(ctx context.Context) error {
+	sub := &Subscription{Filters: []Filter{{"ids": []string{}}}}
+	defer s.forget(sub)
+	return s.Subscribe(ctx, sub)
+}
+
 // Unsubscribe closes sub, if it is open on this socket.
 func (s *Socket) Unsubscribe(ctx context.Context, sub *Subscription) {
-	var ids []string
+	for _, id := range s.forget(sub) {
+		s.write(ctx, wire.AppendClose(nil, id))
+	}
+}
+
+// forget removes the requests of sub, and returns their IDs.
+func (s *Socket) forget(sub *Subscription) (ids []string) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	for id, req := range s.requests {
 		if req.Subscription == sub {
 			ids = append(ids, id)
 			delete(s.requests, id)
 		}
 	}
-	s.mu.Unlock()
-	for _, id := range ids {
-		s.write(ctx, wire.AppendClose(nil, id))
-	}
+	return ids
 }

@@ -21,7 +21,7 @@ var (
 	MessageKinds = []int{9, 40002, 40008, 45001, 45003}
 	rowKinds     = append(slices.Clone(MessageKinds), 46010, 48100)
 	liveKinds    = append(slices.Clone(rowKinds), 7, 40003, 5, 9005, 40099, 39005, 46011, 46012, 46006, 46007,
-		48101, 48102, 48103)
+		48101, 48102, 48103, 20080)
 )
 
 // PageKinds returns the kinds in a page of a thread, or else of a channel.
@@ -51,6 +51,8 @@ type Web struct {
 	Channels, Peers []string
 	// Knows, if set, reports whether the tab had already looked up a person, as one that has been open for long.
 	Knows func(key string) bool
+	// HasLoaded, if set, reports whether such a tab had already loaded a channel.
+	HasLoaded func(channel string) bool
 	// Follow, if set, can add OnLive and OnEvent to each subscription for the messages of channels, and to that
 	// for the typing in the channel on screen. channels is nil for the latter.
 	Follow func(sub *Subscription, channels []string)
@@ -88,6 +90,7 @@ func (w *Web) Attach(ctx context.Context) error {
 
 // Reconnect follows a short absence. Live delivery comes first. Only a visible tab loads what is on screen.
 func (w *Web) Reconnect(ctx context.Context) error {
+	w.memory.doubt()
 	if err := wait.Steps(ctx, w.Resume, w.announce, w.refresh); err != nil || w.visible.Load() == nil {
 		return err
 	}
@@ -100,7 +103,7 @@ func (w *Web) Visible() string { return *cmp.Or(w.visible.Load(), new("")) }
 // Show brings the tab to the foreground with a channel that it has loaded. It makes no request.
 func (w *Web) Show(channel string) { w.visible.Store(&channel) }
 
-// reloadPage loads the latest page of the channel on screen, if there is one (ADR 271).
+// reloadPage loads the latest page of the channel on screen, if there is one (ADR 390).
 func (w *Web) reloadPage(ctx context.Context) error {
 	channel := w.visible.Load()
 	if channel == nil {
@@ -113,6 +116,7 @@ func (w *Web) reloadPage(ctx context.Context) error {
 // Wake follows an absence of over 15 minutes, after which the web app discards its cursors (ADR 79).
 // The caller then opens a channel.
 func (w *Web) Wake(ctx context.Context) error {
+	w.memory.doubt()
 	for _, sub := range w.subs {
 		sub.cursor.Store("")
 	}
@@ -151,9 +155,10 @@ func (w *Web) planSubscriptions() {
 	me := []string{w.me()}
 	own := add(Filter{"kinds": []int{0, 8000, 8001, 8002, 30315}, "limit": 0},
 		Filter{"kinds": []int{30078}, "authors": me, "#d": []string{
-			"channel-mutes", "channel-sections", "channel-stars", "notification-changes",
+			"channel-mutes", "channel-sections", "channel-stars",
 		}},
-		Filter{"kinds": []int{44100, 44101, 20078, 30361}, "#p": me, "limit": 0},
+		Filter{"kinds": []int{44100, 44101, 20078, 20079, 30361}, "#p": me, "limit": 0},
+		Filter{"kinds": append(slices.Clone(MessageKinds), 40003), "#p": me, "mentions": true, "limit": 0},
 		Filter{"kinds": []int{30360}, "authors": me, "limit": 200},
 		Filter{"kinds": []int{30622}, "#p": me},
 		Filter{"kinds": []int{30300}, "authors": me, "limit": 200})
@@ -163,7 +168,7 @@ func (w *Web) planSubscriptions() {
 		{"kinds": []int{44100, 44101}, "#p": me, "since": time.Now().Add(-30 * time.Second).Unix(), "limit": 50},
 	}
 	for ids := range slices.Chunk(w.Channels, 100) {
-		add(Filter{"kinds": []int{39000, 39005}, "#h": ids, "limit": 0},
+		add(Filter{"kinds": []int{39000}, "#h": ids, "limit": 0},
 			Filter{"kinds": []int{39000, 39005}, "#d": ids, "limit": 1000})
 		// The second filter selects the events that can give the user another role.
 		messages := add(Filter{"kinds": liveKinds, "#h": ids, "limit": 0},
@@ -237,6 +242,7 @@ func (w *Web) loadUnread(ctx context.Context) error {
 }
 
 func (w *Web) loadPreferences(ctx context.Context) error {
+	w.memory.preferencesInDoubt.Store(false)
 	_, err := api.GetNotifications.Call(ctx, w, api.Empty{})
 	return err
 }
@@ -246,22 +252,32 @@ func (w *Web) listGroups(ctx context.Context) error {
 	return err
 }
 
-// PollMentions looks for mentions in the channels that the user has not joined, as the app does each minute.
-func (w *Web) PollMentions(ctx context.Context, since time.Time) error {
-	kinds := append(slices.Clone(MessageKinds), 40003)
-	return w.Stored(ctx, Filter{"kinds": kinds, "#p": []string{w.me()}, "since": since.Unix(), "limit": 20})
-}
-
-// Open shows a channel, or a thread in it, and returns the IDs of the messages. Like the app's ChannelView, it
+// Open shows a channel that the tab has not loaded, or a thread in it, and returns the IDs of the messages. Like the app's ChannelView, it
 // loads a channel's activity and its messages at the same time. It fails if any of its requests does.
 func (w *Web) Open(ctx context.Context, channel, thread string) (ids []string, err error) {
 	var group errgroup.Group
 	if thread == "" {
 		w.Show(channel)
-		group.Go(func() error { return w.watchChannel(ctx, channel) })
+		group.Go(func() error { return w.watchChannel(ctx, channel, false) })
 	}
 	ids, err = w.loadMessages(ctx, channel, thread, "")
 	return ids, cmp.Or(group.Wait(), err)
+}
+
+// Visit is Open for any channel. If the tab has kept the channel, it only subscribes, and returns the IDs of the page
+// that it loaded last, if any.
+func (w *Web) Visit(ctx context.Context, channel string) (ids []string, err error) {
+	kept, ok := w.memory.recall(channel, w.HasLoaded)
+	if !ok {
+		return w.Open(ctx, channel, "")
+	}
+	w.Show(channel)
+	var group errgroup.Group
+	group.Go(func() error { return w.watchChannel(ctx, channel, true) })
+	if kept.inDoubt {
+		kept.ids, err = w.loadMessages(ctx, channel, "", "")
+	}
+	return kept.ids, cmp.Or(group.Wait(), err)
 }
 
 // ScrollBack loads the page of a channel that precedes a message, and returns its IDs, oldest first.
@@ -298,6 +314,9 @@ func (w *Web) loadMessages(ctx context.Context, channel, thread, before string) 
 	for _, p := range page.Placeholders {
 		ids = slices.Insert(ids, p.Index, p.ID.String())
 	}
+	if thread == "" && before == "" {
+		w.memory.keep(channel, ids)
+	}
 	return ids, w.lookUp(ctx, authors)
 }
 
@@ -313,9 +332,11 @@ func (w *Web) MarkRead(ctx context.Context, channel string, message nostr.ID) er
 }
 
 // watchChannel follows a channel's typing and its agents' progress, in place of the previous channel's.
-func (w *Web) watchChannel(ctx context.Context, channel string) error {
+func (w *Web) watchChannel(ctx context.Context, channel string, withStatus bool) error {
 	kinds := []nostr.Kind{nostr.KindTurnProgress, nostr.KindTyping}
-	sub := &Subscription{Resumable: true, Filters: []Filter{{"kinds": kinds, "#h": []string{channel}, "limit": 0}}}
+	sub := &Subscription{
+		Resumable: true, Status: withStatus, Filters: []Filter{{"kinds": kinds, "#h": []string{channel}, "limit": 0}},
+	}
 	if w.Follow != nil {
 		w.Follow(sub, nil)
 	}

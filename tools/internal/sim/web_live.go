@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -21,12 +23,10 @@ const (
 	// paceInterval and paceBurst are the rate limit of services/web/src/relay/pace.ts.
 	paceInterval = 4 * time.Second
 	paceBurst    = 2
-	// returnInterval is the minimum time between two pages that Return loads.
-	returnInterval = time.Minute
-	// refreshInterval is the minimum time between two loads of the unread counts or the groups that Return causes.
-	refreshInterval = 10 * time.Minute
-	// preferencesInterval is the minimum time between two loads of the preferences.
-	preferencesInterval = 10 * time.Second
+	// slowRefresh is the minimum time between two refreshes that Return causes.
+	slowRefresh = 30 * time.Minute
+	// maxKept is the number of channels that a tab keeps.
+	maxKept = 100
 )
 
 // memory is what a tab has loaded, and when.
@@ -34,13 +34,27 @@ type memory struct {
 	// turn has an element while a paced lookup waits for pace or is in flight.
 	turn chan struct{}
 	pace *rate.Limiter
+	// preferencesInDoubt is true if the tab has reconnected since it loaded the preferences.
+	preferencesInDoubt atomic.Bool
 
 	mu sync.Mutex
 	// requested has the people whose lookup is queued, in flight or complete.
 	requested map[string]bool
 	queued    []string
-	// pageAt is in the future while a return waits for the end of returnInterval.
-	pageAt, unreadAt, groupsAt, preferencesAt time.Time
+	// refreshedAt is the time of the latest slow refresh.
+	refreshedAt time.Time
+	// kept has the loaded channels, the one that was visited last at the end.
+	kept []keptChannel
+	// reconnected is true after the first reconnect.
+	reconnected bool
+}
+
+// keptChannel is a channel that a tab has loaded.
+type keptChannel struct {
+	channel string
+	ids     []string
+	// inDoubt is true if the tab has reconnected since.
+	inDoubt bool
 }
 
 func newMemory() *memory {
@@ -56,57 +70,79 @@ func newMemory() *memory {
 func (w *Web) Age(phase float64, gap time.Duration) {
 	w.memory.mu.Lock()
 	defer w.memory.mu.Unlock()
-	w.memory.unreadAt = time.Now().Add(-time.Duration(phase * float64(refreshInterval+gap)))
-	w.memory.groupsAt = time.Now().Add(-time.Duration(phase * float64(refreshInterval+gap)))
+	w.memory.refreshedAt = time.Now().Add(-time.Duration(phase * float64(slowRefresh+gap)))
 }
 
-// throttle returns a step that calls load, unless it did so less than interval ago. last is a field of m.
-func (m *memory) throttle(
-	last *time.Time, interval time.Duration, load func(context.Context) error,
-) func(context.Context) error {
-	return func(ctx context.Context) error {
-		m.mu.Lock()
-		due := time.Since(*last) >= interval
-		if due {
-			*last = time.Now()
-		}
-		m.mu.Unlock()
-		if !due {
-			return nil
-		}
-		return load(ctx)
+// keep records the latest page of a channel.
+func (m *memory) keep(channel string, ids []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.keepLocked(keptChannel{channel: channel, ids: ids})
+}
+
+func (m *memory) keepLocked(k keptChannel) {
+	m.kept = append(slices.DeleteFunc(m.kept, func(other keptChannel) bool { return other.channel == k.channel }), k)
+	m.kept = m.kept[max(len(m.kept)-maxKept, 0):]
+}
+
+// recall returns what the tab has of a channel. hasLoaded is Web.HasLoaded.
+func (m *memory) recall(channel string, hasLoaded func(string) bool) (k keptChannel, ok bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch i := slices.IndexFunc(m.kept, func(k keptChannel) bool { return k.channel == channel }); {
+	case i >= 0:
+		k = m.kept[i]
+	case hasLoaded != nil && hasLoaded(channel):
+		k = keptChannel{channel: channel, inDoubt: m.reconnected}
+	default:
+		return k, false
+	}
+	m.keepLocked(k)
+	return k, true
+}
+
+// doubt follows a reconnect, during which the tab may have missed notices.
+func (m *memory) doubt() {
+	m.preferencesInDoubt.Store(true)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.reconnected = true
+	for i := range m.kept {
+		m.kept[i].inDoubt = true
 	}
 }
 
 func (w *Web) refreshPreferences(ctx context.Context) error {
-	return w.memory.throttle(&w.memory.preferencesAt, preferencesInterval, w.loadPreferences)(ctx)
+	if !w.memory.preferencesInDoubt.Swap(false) {
+		return nil
+	}
+	return w.loadPreferences(ctx)
 }
 
-// Return follows a switch back to the app's window. Within a minute of the previous reload of the page, it blocks
-// until that minute ends, unless another call already does.
+// Return follows a switch back to the app's window. It probes the socket, and rarely loads what has no live signal.
 func (w *Web) Return(ctx context.Context) error {
 	m := w.memory
-	if err := wait.Steps(ctx,
-		m.throttle(&m.unreadAt, refreshInterval, w.loadUnread), m.throttle(&m.groupsAt, refreshInterval, w.listGroups),
-	); err != nil {
+	m.mu.Lock()
+	due := time.Since(m.refreshedAt) >= slowRefresh
+	if due {
+		m.refreshedAt = time.Now()
+	}
+	m.mu.Unlock()
+	if err := w.probe(ctx); err != nil || !due {
 		return err
 	}
-	if delay, first := m.schedulePage(); !first || !lifecycle.Sleep(ctx, delay) {
-		return ctx.Err()
-	}
-	return wait.Steps(ctx, w.reloadPage, w.refreshPreferences)
+	return wait.Steps(ctx, w.loadUnread, w.listGroups, w.loadPreferences)
 }
 
-// schedulePage returns the time until the page may reload. first is false if a reload is already scheduled.
-func (m *memory) schedulePage() (delay time.Duration, first bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.pageAt.After(time.Now()) {
-		return 0, false
-	}
-	delay = max(time.Until(m.pageAt.Add(returnInterval)), 0)
-	m.pageAt = time.Now().Add(delay)
-	return delay, true
+func (w *Web) probe(ctx context.Context) error {
+	return w.onSocket(ctx, "web_probe", func(ctx context.Context, s *Socket) error { return s.Probe(ctx) })
+}
+
+// ReportActivity says whether the user is here. The app does so only for a user who gets push or email: when its tab
+// is hidden or shown, and each minute while the user is active.
+func (w *Web) ReportActivity(ctx context.Context, active bool) error {
+	_, err := api.ReportActivity.Call(ctx, w, api.Activity{Active: active})
+	return err
 }
 
 // Receive makes the requests that live messages and typing indicators cause, apart from read marks. It can block for
@@ -121,7 +157,7 @@ func (w *Web) Receive(ctx context.Context, events ...*nostr.Event) (err error) {
 		forUser := event.Tags.Has("p", w.me()) || event.Tags.Has("mention", "channel")
 		switch {
 		case author == w.me():
-		case event.Kind == nostr.KindChat && forUser: // another device may have paused the alerts
+		case event.Kind == nostr.KindChat && forUser:
 			err = errors.Join(err, w.refreshPreferences(ctx))
 			drawn = append(drawn, author)
 		case onScreen && (event.Kind == nostr.KindChat || event.Kind == nostr.KindTyping):

@@ -22,11 +22,13 @@ import {
   useSession,
 } from "../relay/session";
 import { signInAgainPage } from "../relay/signInAgain";
+import { slowRefreshMs } from "../state/community";
 import { inheritProfile, saveProfile } from "../state/people";
 import { showSuccess } from "../ui/actions";
 import { humanize } from "../ui/format";
 
-export const useSignInInfo = () => useApi("GET /api/sign-in", { signer: null });
+export const useSignInInfo = () =>
+  useApi("GET /api/sign-in", { signer: null }, { focusThrottleInterval: slowRefreshMs });
 
 /**
  * A sign-in that this browser has started. It is in localStorage, because Chromium can lose a tab's

@@ -3,7 +3,7 @@ import { Kind } from "../relay/events";
 import { reload, useApi } from "../relay/http";
 import { paced } from "../relay/pace";
 import { subscribe } from "../relay/socket";
-import { onReturn } from "../state/refresh";
+import { onSlowRefresh } from "../state/refresh";
 
 const route = "GET /moderation/reports";
 
@@ -20,7 +20,7 @@ export function useOpenReportCount(): number {
       onEvent: () => reloads.add(),
       onStart: refreshOpenReports,
     });
-    const stop = onReturn(refreshOpenReports); // no event says that another admin has resolved one
+    const stop = onSlowRefresh(refreshOpenReports); // no event says that another admin has resolved one
     return () => {
       close();
       stop();

@@ -36,8 +36,11 @@ function useCanvas(channel: string) {
   const [canvas, setCanvas] = useState<Event | null>();
   useEffect(() => {
     const close = subscribe({
-      filters: [newestFilter(channel)],
-      onEvent: (event) => setCanvas((shown) => newer(shown, event)),
+      filters: [newestFilter(channel), { kinds: [Kind.HistoryChanged], "#h": [channel], limit: 0 }],
+      onEvent: (event) => {
+        if (event.kind !== Kind.HistoryChanged) setCanvas((shown) => newer(shown, event));
+        else fetchNewest(channel).then(setCanvas, console.warn);
+      },
       onStart: () => setCanvas((shown) => shown ?? null),
       onRevoked: () => setCanvas(null),
     });

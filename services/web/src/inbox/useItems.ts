@@ -4,10 +4,11 @@ import { useEffect, useEffectEvent, useMemo, useRef, useState } from "react";
 import useSWR from "swr";
 import { type Event, Kind, messageKinds, parseObject, tagValue } from "../relay/events";
 import { paced } from "../relay/pace";
+import { type Change, onChange } from "../state/changes";
 import { isUnavailable, onChannels } from "../state/channels";
-import { onChannelEvent } from "../state/messages";
+import { onChannelEvent, watchChannelsOf } from "../state/messages";
 import { deletedBy, huddleOf, scopeOf } from "../state/timeline";
-import { unreadIn, useUnreadLoaded } from "../state/unread";
+import { confirmThreads, unreadIn, useUnreadLoaded } from "../state/unread";
 import { fetchItems, type Items, isMention, maxRecent } from "./items";
 
 /** An older live message is fetched if the inbox still lists it. */
@@ -95,7 +96,17 @@ export function useItems(ids: string[]) {
   const checkAccess = useEffectEvent(() => {
     if (shown.some((event) => isUnavailable(tagValue(event, "h")))) reloads.add();
   });
+  const applyChange = useEffectEvent(({ channel, added }: Change) => {
+    confirmThreads();
+    if (added || isValidating || shown.some((event) => tagValue(event, "h") === channel)) reloads.add();
+  });
   useEffect(() => check());
+  useEffect(() => {
+    confirmThreads();
+    return onChange((change) => applyChange(change));
+  }, []);
+  // A mention can be in a channel that the user has not joined.
+  useEffect(() => watchChannelsOf([...(data?.items.messages.values() ?? [])]), [data]);
   useEffect(() => onChannels(() => checkAccess()), []);
   useEffect(
     () =>

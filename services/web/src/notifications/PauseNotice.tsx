@@ -1,14 +1,13 @@
 import { Group, Text } from "@mantine/core";
 import { t } from "../i18n";
 import { useIsAhead } from "../state/deadline";
-import { changePreferences } from "../state/mute";
-import { preferences, useAccount } from "../state/notifications";
+import { preferences, savePreferences, useAccount } from "../state/notifications";
 import { ActionButton } from "../ui/actions";
 import { announce } from "../ui/announce";
 import { formatRecent } from "../ui/format";
 
 async function resume() {
-  await changePreferences({ paused_until: 0 });
+  await savePreferences({ paused_until: 0 });
   announce(t("Notifications are no longer paused."));
 }
 

@@ -3,8 +3,7 @@ import { type ChangeEvent, type PropsWithChildren, useEffect, useState } from "r
 import { t, tContext } from "../i18n";
 import { now } from "../relay/events";
 import { useIsAhead } from "../state/deadline";
-import { changePreferences } from "../state/mute";
-import { type Account, loadAccount, preferences, useAccount } from "../state/notifications";
+import { type Account, loadAccount, preferences, savePreferences, useAccount } from "../state/notifications";
 import { ActionButton, type Fields, Form, showError, showSuccess } from "../ui/actions";
 import { ClickGuard } from "../ui/ClickGuard";
 import { useCalendar } from "../ui/calendar";
@@ -133,7 +132,7 @@ const pauses = () => [
 /** Offers to pause notifications, or to resume them. onSaved is called after either. */
 export function Pause({ onSaved }: { onSaved?(): void }) {
   const until = useAccount(() => preferences().paused_until);
-  const pauseUntil = (paused_until: number) => changePreferences({ paused_until }).then(onSaved);
+  const pauseUntil = (paused_until: number) => savePreferences({ paused_until }).then(onSaved);
   if (useIsAhead(until)) {
     return (
       <Group justify="space-between">
@@ -175,7 +174,7 @@ function Rules({ account }: { account: Account }) {
     const start = field("start");
     const end = field("end");
     const hours = { start, end, time_zone: start || end ? field("zone") : "" };
-    await changePreferences({
+    await savePreferences({
       keywords: "keywords" in edits ? words : undefined,
       quiet_hours: "start" in edits || "end" in edits || "zone" in edits ? hours : undefined,
     });

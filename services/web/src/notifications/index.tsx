@@ -1,10 +1,11 @@
 import { t } from "../i18n";
-import { now } from "../relay/events";
-import { sleep } from "../relay/retry";
-import { onArrival, onOnline } from "../relay/socket";
-import { onPreferencesChange, syncLevels } from "../state/mute";
+import { Kind, now } from "../relay/events";
+import { paced } from "../relay/pace";
+import { me } from "../relay/session";
+import { onArrival, onOnline, subscribeForever } from "../relay/socket";
+import { onMutesChange, syncLevels } from "../state/mute";
 import { isSilent, preferences, useAccount } from "../state/notifications";
-import { onReturn } from "../state/refresh";
+import { onSlowRefresh } from "../state/refresh";
 import { openDialog } from "../ui/actions";
 import { modals } from "../ui/modals";
 import { reportActivity } from "./activity";
@@ -23,32 +24,26 @@ export function openPause() {
   const id = openDialog(t("Pause notifications"), <Pause onSaved={() => modals.close(id)} />);
 }
 
-const refreshMs = 10_000;
-let refreshedAt = 0;
+/** Whether a notice of a change may have been missed. A resume does not deliver those. */
+let isInDoubt = false;
+let loading: Promise<void> | undefined;
 
-/** Picks up the changes that were made on other devices, at most every few seconds. */
-export function refreshPreferences() {
-  if (Date.now() - refreshedAt < refreshMs) return;
-  refreshedAt = Date.now();
-  void syncLevels();
+function load() {
+  isInDoubt = false;
+  loading = syncLevels();
+  return loading;
 }
 
-let recheck: Promise<boolean> | undefined;
+/** Picks up the changes that were made on other devices while the tab was disconnected. */
+export function refreshPreferences() {
+  if (isInDoubt || useAccount.getState().error) void load();
+}
 
-/**
- * Reports whether a pause or quiet hours apply, after asking the relay, because the command line ends them without
- * an event. It waits until refreshPreferences would ask again. If they end here in the meantime, they have
- * applied to the caller.
- */
-export function isStillSilent(): Promise<boolean> {
-  recheck ??= sleep(Math.min(refreshedAt + refreshMs - Date.now(), refreshMs)).then(async () => {
-    recheck = undefined;
-    if (!isSilent(preferences(), now())) return true;
-    refreshedAt = Date.now();
-    await syncLevels();
-    return isSilent(preferences(), now());
-  });
-  return recheck;
+/** Reports whether a pause or quiet hours apply, once the preferences are known to be current. */
+export async function isStillSilent(): Promise<boolean> {
+  refreshPreferences();
+  await loading;
+  return isSilent(preferences(), now());
 }
 
 /** Keeps the preferences, this device and the user's activity up to date. */
@@ -59,9 +54,17 @@ export function syncNotifications() {
     void syncLanguage();
     checkPush(data).catch(console.warn);
   });
+  const reloads = paced(load);
+  subscribeForever({
+    filters: [{ kinds: [Kind.NotificationsChanged], "#p": [me()], limit: 0 }],
+    onEvent: () => reloads.add(),
+  });
+  onOnline(() => {
+    isInDoubt = true;
+    if (useAccount.getState().error) void load();
+  });
   onArrival(refreshPreferences);
-  onOnline(() => useAccount.getState().error && refreshPreferences());
-  onReturn(syncLevels);
-  onPreferencesChange(syncLevels);
+  onSlowRefresh(load);
+  onMutesChange(load);
   reportActivity();
 }

@@ -12,7 +12,7 @@ import { isClockError } from "./clock";
 import { Rejection, RelayError } from "./errors";
 import type { Event } from "./events";
 import { backoffMs, hintMs } from "./retry";
-import type { Code } from "./schema";
+import type { ChannelStatus, Code } from "./schema";
 import type { Clock } from "./timers";
 
 /** It exceeds the 17.5 seconds for which the relay's login queue can hold a login. */
@@ -73,6 +73,8 @@ export interface Subscription {
   initial?: Filter[];
   /** Receives each event at least once. */
   onEvent(event: Event): void;
+  /** Asks for the status of the subscription's one channel, which is null if that is missing or hidden. */
+  onStatus?(status: ChannelStatus | null): void;
   /** Called when the cursor is too old, so events were missed. The subscription then starts over. */
   onGap?(): void;
   /** Called after the stored events, but not after a successful resume. */
@@ -99,6 +101,7 @@ type Frame =
   | ["OK", eventId: string, accepted: boolean, message: string, code?: Code]
   | ["EVENT", subscription: string, event: Event]
   | ["READ", id: string]
+  | ["STATUS", subscription: string, status: ChannelStatus | null]
   | ["CURSOR", subscription: string, cursor: string]
   | ["CLOSED", subscription: string, message: string, code?: Code];
 
@@ -354,6 +357,9 @@ export class Connection {
       case "EVENT":
         this.#subscriptions.get(frame[1])?.onEvent(frame[2]);
         break;
+      case "STATUS":
+        this.#subscriptions.get(frame[1])?.onStatus?.(frame[2]);
+        break;
       case "CURSOR":
         this.#handleCursor(frame[1], frame[2]);
         break;
@@ -438,6 +444,7 @@ export class Connection {
     const { filters, initial = [], cursor } = subscription;
     const [first, ...rest] = cursor ? filters : [...filters, ...initial];
     subscription.caughtUp = false;
-    this.#send("REQ", id, { ...first, cursor }, ...rest);
+    const status = subscription.onStatus && !cursor ? true : undefined;
+    this.#send("REQ", id, { ...first, cursor, status }, ...rest);
   }
 }

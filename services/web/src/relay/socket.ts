@@ -49,7 +49,7 @@ export const {
 } = connection;
 
 /** Live events that change no list or message, so that they cause no paced request. */
-const quietKinds: number[] = [Kind.Presence, Kind.ReadPositions];
+const quietKinds: number[] = [Kind.Presence, Kind.ReadPositions, Kind.NotificationsChanged];
 
 /** Opens a subscription, and returns a function that closes it. */
 export function subscribe(subscription: Subscription) {

@@ -11,10 +11,11 @@ import { authorOf, type Event, Kind, messageKinds, oldestFirst, tagValue } from 
 import { query } from "../relay/http";
 import { paced } from "../relay/pace";
 import { me } from "../relay/session";
+import { onChange } from "../state/changes";
 import { useChannelUnavailable } from "../state/channels";
 import { groupBy } from "../state/groupBy";
 import { contextPath } from "../state/links";
-import { onChannelEvent } from "../state/messages";
+import { onChannelEvent, watchChannelsOf } from "../state/messages";
 import { useProfile } from "../state/people";
 import {
   type Content,
@@ -81,6 +82,13 @@ export function Saved() {
   const { data, mutate } = result;
   const reloads = useMemo(() => paced(() => mutate()), [mutate]);
   useEffect(hideReminderNotice, []);
+  useEffect(() => {
+    const messages = data?.flatMap(({ message }) => message ?? []) ?? [];
+    watchChannelsOf(messages);
+    return onChange(({ channel, added }) => {
+      if (added || messages.some((message) => tagValue(message, "h") === channel)) reloads.add();
+    });
+  }, [data, reloads]);
   useEffect(
     () =>
       onChannelEvent((event) => {

@@ -12,7 +12,11 @@ const editOf = (target: string, content: string, created_at = 1) =>
 async function holding(...ids: string[]) {
   const clock = new TestClock();
   const relay = heldRequests<Filter[], Event[]>();
-  const state = new CardState({ clock, query: (...filters) => relay.send(filters) });
+  const state = new CardState({
+    clock,
+    query: (...filters) => relay.send(filters),
+    isWatched: (h) => h === "watched",
+  });
   const shown = (id: string) => {
     const loaded = state.store.getState().get(id);
     return typeof loaded === "object" ? (loaded.edit ?? loaded.message).id : loaded;
@@ -33,7 +37,7 @@ test("cards share one request, and are forgotten with their last holder", async 
   state.hold("a");
   await clock.advance(0);
   assert.deepEqual([shown("a"), shown("b"), relay.requests.length], ["new", undefined, 0]);
-  state.hold("a", true);
+  state.refresh();
   await clock.advance(0);
   await relay.take().answer([]);
   assert.equal(shown("a"), "missing");
@@ -71,3 +75,25 @@ test("a failed request is no missing message, and is repeated", async () => {
   await relay.take().answer([fakeEvent("a")]);
   assert.equal(shown("a"), "a");
 });
+
+const inWatched = [["h", "watched"]];
+
+for (const [name, change] of Object.entries<(state: CardState) => void>({
+  "an edit": (state) => state.receive(editOf("a", "new")),
+  "a deletion": (state) => state.receive(deletionOf("a")),
+  "a notice": (state) => state.receive(fakeEvent("notice", { kind: Kind.HistoryChanged, tags: inWatched })),
+  "a refresh": (state) => state.refresh(),
+})) {
+  test(`a released card of a watched channel needs no request, until ${name}`, async () => {
+    const { clock, relay, state, shown } = await holding("a");
+    await relay.take().answer([fakeEvent("a", { tags: inWatched })]);
+    state.release("a");
+    state.hold("a");
+    await clock.advance(0);
+    assert.deepEqual([shown("a"), relay.requests.length], ["a", 0]);
+    state.release("a");
+    change(state);
+    await clock.advance(0);
+    assert.deepEqual([shown("a"), relay.requests.length], [undefined, 0]);
+  });
+}

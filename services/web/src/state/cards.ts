@@ -7,14 +7,16 @@ import { query } from "../relay/http";
 import { subscribe } from "../relay/socket";
 import { systemClock } from "../relay/timers";
 import { CardState, type Loaded } from "./cardState";
+import { receiveChange } from "./changes";
+import { isUnavailable, onChannels } from "./channels";
 import { isWatched, onChannelEvent, useFeed } from "./messages";
 import { cardsOf, idsOf } from "./quotes";
 import type { Scope } from "./timeline";
 
-const state = new CardState({ clock: systemClock, query });
+const state = new CardState({ clock: systemClock, query, isWatched });
 const useStore = state.store;
 
-export const refreshCards = state.refresh;
+export const { refresh: refreshCards, forgetKept: forgetKeptCards } = state;
 
 /** The relay accepts 128 channels in a subscription that also asks for stored events. */
 const maxFollowed = 100;
@@ -24,6 +26,7 @@ const overlapSeconds = 60;
 /** Applies edits and deletions to the cards, also in channels whose other events the tab does not get. */
 export function syncCards() {
   onChannelEvent(state.receive);
+  onChannels(() => state.forgetKept(isUnavailable));
   let followed = "";
   let close: (() => unknown) | undefined;
   useStore.subscribe((loaded) => {
@@ -37,28 +40,31 @@ export function syncCards() {
     close = undefined;
     if (channels.length === 0) return;
     const changes = {
-      kinds: [Kind.MessageEdit, Kind.Deletion, Kind.DeleteEvent],
+      kinds: [Kind.MessageEdit, Kind.Deletion, Kind.DeleteEvent, Kind.HistoryChanged],
       "#h": channels.slice(0, maxFollowed),
     };
     close = subscribe({
       filters: [{ ...changes, limit: 0 }],
       initial: [{ ...changes, since: now() - overlapSeconds, limit: maxFollowed }],
-      onEvent: state.receive,
-      onRevoked: state.refresh,
+      onEvent: (event) => {
+        state.receive(event);
+        receiveChange(event);
+      },
+      onRevoked: () => state.refresh(),
     });
   });
 }
 
 /** Holds messages while they are in ids. A longer list loads only its new ones. */
-function useHeld(ids: string[], fresh: boolean) {
+function useHeld(ids: string[]) {
   const held = useRef(new Set<string>());
   const key = ids.join();
   useEffect(() => {
     const next = new Set(key ? key.split(",") : []);
-    for (const id of next) if (!held.current.has(id)) state.hold(id, fresh);
+    for (const id of next) if (!held.current.has(id)) state.hold(id);
     for (const id of held.current) if (!next.has(id)) state.release(id);
     held.current = next;
-  }, [key, fresh]);
+  }, [key]);
   useEffect(
     () => () => {
       for (const id of held.current) state.release(id);
@@ -70,7 +76,7 @@ function useHeld(ids: string[], fresh: boolean) {
 
 /** Loads messages as the user, unless their page has done so. An element is undefined until it has loaded. */
 export function useSources(ids: string[]): (Loaded | undefined)[] {
-  useHeld(ids, false);
+  useHeld(ids);
   return useStore(useShallow((loaded) => ids.map((id) => loaded.get(id))));
 }
 
@@ -80,5 +86,5 @@ export function usePageCards({ channel, thread }: Scope, rows: Event[]) {
   const editOf = (row: Event) =>
     annotations.get(row.id)?.findLast(({ id, kind }) => kind === Kind.MessageEdit && !deleted.has(id));
   const ids = rows.flatMap((row) => idsOf(cardsOf(row, editOf(row), Boolean(thread))));
-  useHeld(ids, true);
+  useHeld(ids);
 }

@@ -268,11 +268,11 @@ export class ChannelState {
       let serial = ++this.#lastSerial;
       this.environment.subscribe({
         filters: [
-          { kinds: stateKinds, "#h": ids, limit: 0 },
+          // This filter makes a loss of access close the subscription. With pins, it would match thread summaries.
+          { kinds: [Kind.ChannelMetadata], "#h": ids, limit: 0 },
           { kinds: stateKinds, "#d": ids, limit: maxResults },
         ],
         onEvent: (event) => {
-          if (tagValue(event, "h")) return; // a thread summary
           if (stored) stored.push(event);
           else this.#apply(++this.#lastSerial, [event]);
         },

@@ -40,6 +40,9 @@ const useStore = state.store;
 
 export const { adjustMemberCount, expectMembership, loadMemberships, membershipIn, noteMessage } = state;
 
+/** Reloads a channel that may have changed without an event. */
+export const refreshChannel = (id: string) => state.refreshChannel(id);
+
 /** Returns the channels that the user has joined, including conversations and archived channels. */
 export const joinedChannels = () => useStore.getState().joined ?? [];
 

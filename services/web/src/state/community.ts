@@ -1,6 +1,9 @@
 import useSWR from "swr";
 import { fetchInfo, HttpError } from "../relay/http";
 
+/** The minimum time between two loads, on a return to the window, of data that has no live signal. */
+export const slowRefreshMs = 30 * 60_000;
+
 /** Part of the NIP-11 document. self is the relay's public key. */
 export interface Community {
   name?: string;
@@ -22,7 +25,7 @@ async function fetchCommunity() {
 
 /** Loads this host's community. The data is null on an operator host. */
 export const useCommunity = () =>
-  useSWR("info", fetchCommunity, { revalidateIfStale: false, focusThrottleInterval: 60_000 });
+  useSWR("info", fetchCommunity, { revalidateIfStale: false, focusThrottleInterval: slowRefreshMs });
 
 export const useCommunityName = () => useCommunity().data?.name || location.hostname;
 

@@ -220,3 +220,19 @@ test("checking the rows on screen repairs changes that had no live event", () =>
     }),
     { numRuns: 200, seed: 1 },
   ));
+
+test("reopening makes a request only after the window was invalidated", async () => {
+  const { log, history, drain } = setUp(3);
+  void history.open();
+  await drain();
+  log.splice(1, 1);
+  const reopen = async () => {
+    void history.reopen();
+    void history.check(ids(history.rows));
+    await drain();
+    return ids(history.rows);
+  };
+  assert.deepEqual(await reopen(), ["0", "1", "2"]);
+  history.invalidate();
+  assert.deepEqual(await reopen(), ["0", "2"]);
+});

@@ -127,15 +127,14 @@ export class History {
   }
 
   /**
-   * Like open, for a window that has followed the live events while it was off screen. It shows the
-   * rows that it has at once, and leaves the request to check if they include the destination.
+   * Like open, for a window that has followed the live events while it was off screen. It makes no
+   * request if it has the destination.
    */
   async reopen(row?: string): Promise<void> {
     const { opening, hasNewer } = this.store.getState();
     if (opening) {
       const isHeld = row ? this.rows.some(({ id }) => id === row) : !hasNewer && !this.#hasGap;
       this.#request = undefined;
-      this.#markStale();
       this.#publish({
         opening: { serial: opening.serial + 1, row: isHeld ? row : undefined },
         error: undefined,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { History } from "./history";
-import { attach, cachedHistory, forgetHistories, maxCached } from "./messages";
+import { attach, cachedHistory, forgetHistories, maxCached, noteVersion } from "./messages";
 import { fakeEvent } from "./testing";
 
 /** Opens a channel, and returns the function that leaves it. */
@@ -29,4 +29,26 @@ test("a channel that is lost while it is on screen is not cached", async () => {
   forgetHistories((channel) => channel === "lost");
   leave();
   assert.ok(!isCached("lost"));
+});
+
+test("a cached channel is fetched again only under another version", async () => {
+  let pages = 0;
+  const fetchPage = async () => {
+    pages++;
+    return { entries: [fakeEvent("1")], hasOlder: false, hasNewer: false };
+  };
+  const history = new History(
+    { channel: "versioned" },
+    { fetchPage, hasReplies: () => false, schedule: () => {} },
+  );
+  const leave = attach(history);
+  await history.open();
+  leave();
+  const counts: number[] = [];
+  for (const version of ["a", "a", "b", "b"]) {
+    noteVersion("versioned", version);
+    await history.check(["1"]);
+    counts.push(pages);
+  }
+  assert.deepEqual(counts, [1, 1, 2, 2]);
 });

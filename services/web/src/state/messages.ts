@@ -26,7 +26,7 @@ export const typingTimeoutMs = 6000;
 const maxChannelsPerSubscription = 1000;
 
 /** The number of channels and threads that stay loaded after they have left the screen. */
-export const maxCached = 12;
+export const maxCached = 100;
 
 const liveKinds = [
   ...rowKinds,
@@ -43,6 +43,7 @@ const liveKinds = [
   Kind.HuddleJoined,
   Kind.HuddleLeft,
   Kind.HuddleEnded,
+  Kind.HistoryChanged,
 ];
 
 /** The kinds that can give the user another role in a channel. */
@@ -64,6 +65,8 @@ const previews = new WeakSet<History>();
 const eventListeners = new Set<(event: Event) => void>();
 const catchUpListeners = new Set<(isFirst: boolean) => void>();
 const watched = new Set<string>();
+/** The version of each loaded channel, unless its histories have been invalidated since the relay last told it. */
+const versions = new Map<string, string | undefined>();
 
 export const feedOf = (channel: string) => useFeeds.getState().get(channel) ?? emptyFeed;
 
@@ -91,7 +94,9 @@ function drop(history: History) {
   const { channel } = history.scope;
   cached.delete(history);
   histories.delete(history);
-  if (historiesOf(channel).length === 0) update([channel], { timeline: emptyTimeline });
+  if (historiesOf(channel).length > 0) return;
+  versions.delete(channel);
+  update([channel], { timeline: emptyTimeline });
 }
 
 /** Returns the history of a channel or thread that was on screen recently. */
@@ -118,13 +123,24 @@ export function attachPreview(history: History) {
   return () => drop(history);
 }
 
-/** Has the histories on screen fetched again. A cached one is invalidated when it is opened. */
-export function invalidateHistories() {
-  for (const history of [...histories].filter((history) => !cached.has(history))) {
+/** Has the rows of a channel, or of all channels, fetched again when they are on screen. */
+export function invalidateHistories(channel?: string) {
+  for (const history of channel ? historiesOf(channel) : histories) {
+    versions.delete(history.scope.channel);
     history.invalidate();
-    if (history.store.getState().error) void history.retry();
+    if (!cached.has(history) && history.store.getState().error) void history.retry();
   }
 }
+
+/** Applies the version in a channel's status. Rows that were loaded under another one may be wrong. */
+export function noteVersion(channel: string, version?: string) {
+  if (versions.has(channel) && versions.get(channel) !== version) invalidateHistories(channel);
+  if (historiesOf(channel).length > 0) versions.set(channel, version);
+}
+
+/** Reports whether a channel can be shown without a page. */
+export const isLoaded = (channel: string) =>
+  historiesOf(channel).some((history) => !previews.has(history) && history.store.getState().opening);
 
 /** Discards the messages of the channels that match, whether they are on screen or cached. */
 export function forgetHistories(matches: (channel: string) => boolean) {
@@ -173,7 +189,7 @@ export function receiveTyping(event: Event) {
 }
 
 function receive(event: Event) {
-  if (!roleKinds.includes(event.kind)) applyToHistories(event);
+  if (!roleKinds.includes(event.kind) && event.kind !== Kind.HistoryChanged) applyToHistories(event);
   for (const listener of eventListeners) listener(event);
 }
 
@@ -234,6 +250,11 @@ export function watch(channel: string) {
   if (watched.has(channel)) return;
   watched.add(channel);
   followTogether(channel);
+}
+
+/** Watches the channels of messages that are shown outside them. */
+export function watchChannelsOf(messages: Event[]) {
+  for (const message of messages) if (tagValue(message, "h")) watch(tagValue(message, "h"));
 }
 
 export const isWatched = (channel: string) => watched.has(channel);

@@ -2,7 +2,6 @@
 // event that the relay cannot read, so the app copies mutes in both directions, and the later one wins.
 
 import { useMemo } from "react";
-import type { PreferencesChange } from "../relay/schema";
 import { channelFlag } from "./channelFlags";
 import { type Level, loadAccount, preferences, savePreferences, useAccount } from "./notifications";
 
@@ -32,7 +31,7 @@ function unsaved(): Record<string, Level> {
 /** Sets a channel's level on all of the user's devices. */
 export async function setLevel(channel: string, level: Level) {
   await savePreferences({ channels: { ...unsaved(), [channel]: level } });
-  // The event makes the other devices load the levels, so it is sent for any level. Some signers cannot encrypt it.
+  // Some signers cannot encrypt the event.
   await mutes.set(channel, level === "none").catch(console.warn);
 }
 
@@ -43,19 +42,8 @@ export async function syncLevels() {
   if (Object.keys(channels).length > 0) await savePreferences({ channels }).catch(console.warn);
 }
 
-/** Has one entry, whose time tells the user's other devices to load the preferences. */
-const changes = channelFlag("notification-changes", "changed");
-
-/** Changes the keywords, the quiet hours or the pause on all of the user's devices. */
-export async function changePreferences(change: PreferencesChange) {
-  await savePreferences(change);
-  changes.set("all", true).catch(console.warn);
-}
-
-export function onPreferencesChange(listener: () => void) {
-  mutes.subscribe(listener);
-  changes.subscribe(listener);
-}
+/** Calls listener when an app has changed the mutes. */
+export const onMutesChange = mutes.subscribe;
 
 export function useLevel(channel: string): Level {
   mutes.useChanges();

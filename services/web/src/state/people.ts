@@ -13,6 +13,7 @@ import type { ChannelStatus, User } from "../relay/schema";
 import { me, useSession } from "../relay/session";
 import { onOnline, publish, queryStored, subscribeForever } from "../relay/socket";
 import { systemClock } from "../relay/timers";
+import { slowRefreshMs } from "./community";
 import { refreshLists, refreshListsSoon, type Source, useList } from "./lists";
 import { maxLookupKeys, PeopleState, type Profile } from "./peopleState";
 import { succession } from "./retired";
@@ -87,11 +88,12 @@ const reloadStandings = (pubkeys: string[]) => state.reloadNames(pubkeys.map(cur
 
 /**
  * Keeps the standing of a few people current on screen. A guest gets no event when it changes. With inPage, the
- * first check is left to confirmStandings.
+ * first check is left to confirmStandings, and a member's conversation can stay open without a request each minute.
  */
 export function useCurrentStanding(pubkeys: string[], { inPage = false } = {}) {
+  const isGuest = useIsGuest();
   useSWR(pubkeys.length > 0 && ["standing", ...pubkeys], () => reloadStandings(pubkeys), {
-    refreshInterval: standingRefreshMs,
+    refreshInterval: inPage && !isGuest ? slowRefreshMs : standingRefreshMs,
     revalidateOnFocus: false,
     revalidateOnMount: !inPage,
   });

@@ -115,6 +115,8 @@ export class ReadState {
   #deleted = new Set<string>();
   /** The keys of the recounts that wait for spread. */
   #delayed = new Set<string>();
+  /** The channels in which a followed thread may have lost its replies without an event. */
+  #doubtful = new Set<string>();
   /** Unsaved marks. The first #sending of them are in flight. */
   #marks: Mark[] = [];
   #sending = 0;
@@ -131,6 +133,7 @@ export class ReadState {
     const scope = scopeOf(event);
     for (const id of deletedBy(event)) this.#receiveDeletion(scope.channel, id);
     if (summarizedBy(event)) this.#receiveSummary(scope.channel, summarizedBy(event));
+    if (event.kind === Kind.HistoryChanged) this.#receiveChange(scope.channel, event);
     const edited = isEditFor(event, this.environment.me());
     const canBeUnread = edited || rowKinds.includes(event.kind);
     remember(canBeUnread ? this.#liveMessages : this.#liveOthers, event.id);
@@ -161,6 +164,22 @@ export class ReadState {
     const last = this.#arrivals.findLast((arrival) => arrival.channel === channel);
     if (this.follows(root) || (last?.thread && last.counts)) void this.#recount(channel, true);
   }
+
+  /** Applies the notice of a change without an event. Only a restore can raise a count. */
+  #receiveChange(channel: string, notice: Event) {
+    this.#doubtful.add(channel);
+    const added = tagValues(notice, "cause").includes("added");
+    const mayCount = [...this.store.getState().scopes.values()].some((scope) => scope.channel === channel);
+    // A sweep of old messages repeats its notice, and rarely changes a count.
+    const isCertain = tagValues(notice, "cause").some((cause) => cause !== "removed");
+    if (added || mayCount || this.#running) void this.#recount(channel, isCertain);
+  }
+
+  /** Reloads the channels whose followed threads may have changed. Only the inbox shows those. */
+  confirmThreads = () => {
+    if (this.#doubtful.size > 0) this.refresh([...this.#doubtful]);
+    this.#doubtful.clear();
+  };
 
   follows = (root: string) => this.#following.has(root);
 

@@ -1,81 +1,79 @@
-// Decides what a reconnect and a return to the window fetch again (ADR 271).
+// Decides what a tab fetches again, and when. It keeps what it has unless the relay says otherwise (ADR 390).
 
 import { mutate } from "swr";
 import { batch } from "../relay/batch";
-import { isOnline } from "../relay/socket";
-import { refreshCards, syncCards } from "./cards";
+import { forgetKeptCards, refreshCards, syncCards } from "./cards";
+import { applyChanges, type Change, mayRefresh, onChange, receiveChange } from "./changes";
+import { slowRefreshMs } from "./community";
 import { refreshGroups } from "./groups";
-import { invalidateHistories, onCaughtUp } from "./messages";
+import { invalidateHistories, onCaughtUp, onChannelEvent } from "./messages";
 import { lookUpAgain, usePeople } from "./people";
 import { loadPresence } from "./presence";
 import { refreshUnread } from "./unread";
 
-/** The minimum time between two refreshes that returning to the window causes. */
-const returnIntervalMs = 60_000;
-/** The same, for the unread counts and the groups. The counts are the relay's most expensive read. */
-const summaryIntervalMs = 10 * 60_000;
-/** One return raises two events, which are at most this far apart. */
-const sameReturnMs = 500;
-
 /** The first elements of the SWR keys under which messages are kept outside a History. */
-const messageKeys = ["change", "inbox", "posts", "prompt", "saved", "votes"];
+const messageKeys = ["change", "inbox", "pins", "posts", "prompt", "saved", "votes"];
+/** Those of them whose second element is a channel. */
+const channelKeys = ["pins", "posts", "votes"];
 
-/** Reports whether the tab may fetch what it already shows. */
-export const mayRefresh = () => document.visibilityState === "visible" && isOnline();
+const slowListeners = new Set<() => void>();
 
-const returnListeners = new Set<() => void>();
-
-/** Calls listener within a minute of each return to the window, and at most once a minute. */
-export function onReturn(listener: () => void) {
-  returnListeners.add(listener);
-  return () => void returnListeners.delete(listener);
+/** Calls listener when the user returns to the window, at most once in slowRefreshMs. */
+export function onSlowRefresh(listener: () => void) {
+  slowListeners.add(listener);
+  return () => void slowListeners.delete(listener);
 }
 
-/** Erasing a person who has already lost access raises no event. */
+/** Erasing a person who has already lost access raises no event about their name. */
 function lookUpLeavers() {
   for (const { pubkey, shown } of Object.values(usePeople.getState().profiles))
     if (shown?.standing === "deactivated" && shown.name) lookUpAgain(pubkey);
 }
 
-/** Refreshes the screen after each reconnect, and when the user returns to the window. */
+function refreshChannel(change: Change) {
+  invalidateHistories(change.channel);
+  refreshCards(change);
+  void mutate((key) => Array.isArray(key) && channelKeys.includes(key[0]) && key[1] === change.channel);
+  if (change.erased) lookUpLeavers();
+}
+
+function refreshOtherViews() {
+  refreshCards();
+  void mutate((key) => Array.isArray(key) && messageKeys.includes(key[0]));
+}
+
+/** Loads what has no live signal, or one that is best effort. */
+function refreshSlowly() {
+  lookUpLeavers();
+  refreshUnread();
+  refreshGroups();
+  refreshOtherViews();
+  for (const listener of slowListeners) listener();
+}
+
+/** Refreshes the screen after a change without an event, after a reconnect, and rarely after a return. */
 export function keepFresh() {
   let hasResumed = false;
-  let hasReturned = false;
-  let returnedAt = -Infinity;
-  let summarizedAt = Date.now(); // the start loads the counts and the groups
-  let isThrottled = false;
-  const endThrottle = () => {
-    isThrottled = false;
-    refreshIfDue();
-  };
+  let refreshedAt = Date.now(); // the start loads everything
   const refreshIfDue: () => void = batch(() => {
-    if (!mayRefresh() || !(hasResumed || (hasReturned && !isThrottled))) return;
-    if (hasReturned && !isThrottled) {
-      isThrottled = true;
-      setTimeout(endThrottle, returnIntervalMs);
-      lookUpLeavers();
-      for (const listener of returnListeners) listener();
-      // Live marks are best effort, and nothing announces a change to the groups.
-      if (Math.abs(Date.now() - summarizedAt) >= summaryIntervalMs) {
-        summarizedAt = Date.now();
-        refreshUnread();
-        refreshGroups();
-      }
-    }
+    applyChanges();
+    if (!hasResumed || !mayRefresh()) return;
     hasResumed = false;
-    hasReturned = false;
+    // A resume delivers neither reply counts nor notices of changes.
     invalidateHistories();
-    refreshCards();
-    void mutate((key) => Array.isArray(key) && messageKeys.includes(key[0]));
+    refreshOtherViews();
   });
   const noteReturn = () => {
-    if (document.visibilityState !== "visible") return;
-    hasReturned ||= performance.now() - returnedAt > sameReturnMs;
-    returnedAt = performance.now();
     refreshIfDue();
+    if (!mayRefresh() || Math.abs(Date.now() - refreshedAt) < slowRefreshMs) return;
+    refreshedAt = Date.now();
+    refreshSlowly();
   };
   syncCards();
+  onChannelEvent(receiveChange);
+  onChange(refreshChannel);
   onCaughtUp((isFirst) => {
+    if (!isFirst) forgetKeptCards();
     hasResumed ||= !isFirst;
     refreshIfDue();
   });

@@ -3,19 +3,18 @@
 import { useStore } from "zustand";
 import { useShallow } from "zustand/shallow";
 import { t } from "../i18n";
-import { type Event, Kind, messageKinds, now, parseObject } from "../relay/events";
+import { type Event, Kind, messageKinds, parseObject } from "../relay/events";
 import { api, isTransient, nonceTag } from "../relay/http";
 import { spreadMs } from "../relay/pace";
 import { backoffMs, sleep } from "../relay/retry";
 import { me } from "../relay/session";
-import { isOnline, markRead, queryStored, subscribeForever } from "../relay/socket";
+import { markRead, subscribeForever } from "../relay/socket";
 import { type Channel, membershipIn, noteMessage } from "./channels";
-import { onCaughtUp, onChannelEvent, watch, watchFromLatest } from "./messages";
+import { isWatched, onCaughtUp, onChannelEvent, watch, watchFromLatest } from "./messages";
 import { type Arrival, type Mark, maxUnread, ReadState, type Unread } from "./readState";
 import { names, rowKinds, type Scope, scopeKey, scopeOf } from "./timeline";
 
 const requestIntervalMs = 1000;
-const mentionPollMs = 60_000;
 
 /** Identifies this tab's marks among the live ones. */
 let client = "";
@@ -132,6 +131,8 @@ export const useFollowedThreads = () =>
     useShallow(({ threads }) => threads.filter(readState.follows)),
   );
 
+export const { confirmThreads } = readState;
+
 export const isHeld = (scope: Scope) => held.has(scopeKey(scope));
 
 export const isShown = (scope: Scope) => shown.has(scopeKey(scope));
@@ -163,44 +164,22 @@ export function watchJoined(channels: Channel[]) {
   else if (joined.size === 0) readState.refresh(); // there is no subscription to catch up
 }
 
-/**
- * Looks for mentions in the channels that the user has not joined. The relay delivers live events only
- * by channel, and a query by tag costs far less than a summary.
- */
-function pollMentions(onUnread: (event: Event, arrival: Arrival) => void) {
-  const since = now();
-  let seen = new Set<string>();
-  const poll = async () => {
-    const found = await queryStored({
-      "#p": [me()],
-      kinds: [...messageKinds, Kind.MessageEdit],
-      since,
-      limit: 20,
-    });
-    for (const event of found.toReversed()) {
+/** Reports mentions in the channels whose other events the tab does not get. */
+function followMentions(onUnread: (event: Event, arrival: Arrival) => void) {
+  const filter = { kinds: [...messageKinds, Kind.MessageEdit], "#p": [me()], mentions: true, limit: 0 };
+  let seen: string[] = [];
+  subscribeForever({
+    filters: [filter],
+    onEvent: (event) => {
       const scope = scopeOf(event);
-      if (seen.has(event.id) || joined.has(scope.channel) || event.pubkey === me() || !names(event, me()))
-        continue;
+      if (!scope.channel || isWatched(scope.channel) || seen.includes(event.id)) return;
+      if (event.pubkey === me() || !names(event, me())) return;
+      seen = [...seen, event.id].slice(-maxUnread); // a resume can repeat an event
       readState.refresh([scope.channel]);
-      onUnread(event, {
-        ...scope,
-        id: event.id,
-        key: scopeKey(scope),
-        own: false,
-        mention: true,
-        counts: true,
-      });
-    }
-    seen = new Set(found.map(({ id }) => id));
-  };
-  // A query is retried until the relay answers, so polls must not pile up behind it.
-  let pending: Promise<void> | undefined;
-  setInterval(() => {
-    if (!isOnline()) return;
-    pending ??= poll()
-      .catch(console.warn)
-      .finally(() => (pending = undefined));
-  }, mentionPollMs);
+      const key = scopeKey(scope);
+      onUnread(event, { ...scope, id: event.id, key, own: false, mention: true, counts: true });
+    },
+  });
 }
 
 /** Returns the arrival of another person's reply that is not unread, because the user does not follow it. */
@@ -229,7 +208,7 @@ export function syncUnread(onUnread: (event: Event, arrival: Arrival) => void) {
       readState.receiveMarks(saved.marks ?? []);
     },
   });
-  pollMentions(onUnread);
+  followMentions(onUnread);
 }
 
 /** Loads all counts again, unless their first request is still on its way. */

@@ -19,6 +19,8 @@ type view struct {
 	channel string
 	// older is nil if there are no older messages.
 	older *cursor
+	// anew loads the latest page even if the web app has kept the channel.
+	anew bool
 }
 
 // startReading schedules what a human reads on purpose, as opposed to what the app reads by itself.
@@ -81,10 +83,13 @@ func (h *human) loadWindow(ctx context.Context, v view) (older *cursor, err erro
 
 func (w *web) loadPage(ctx context.Context, v view) (older *cursor, err error) {
 	var ids []string
-	if v.older != nil {
+	switch {
+	case v.older != nil:
 		ids, err = w.app.ScrollBack(ctx, v.channel, v.older.ID)
-	} else {
+	case v.anew:
 		ids, err = w.app.Open(ctx, v.channel, "")
+	default:
+		ids, err = w.app.Visit(ctx, v.channel)
 	}
 	if err != nil {
 		return nil, err
@@ -105,7 +110,7 @@ func (h *human) scrollBack(ctx context.Context, random *rand.Rand) error {
 	if v := h.view.Load(); v != nil && v.older != nil {
 		return h.show(ctx, *v)
 	}
-	return h.show(ctx, view{channel: h.pickChannel(random)})
+	return h.show(ctx, view{channel: h.pickChannel(random), anew: true})
 }
 
 // openConversation shows the conversation with the human's partner.

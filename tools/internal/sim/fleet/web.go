@@ -18,8 +18,10 @@ import (
 
 const (
 	// webPeers is the number of people in the sidebar of a web app that is preloaded.
-	webPeers            = 10
-	mentionPollInterval = time.Minute
+	webPeers = 10
+	// loadedShare is the share of its channels that a preloaded tab has loaded. It assumes that 60 of a person's 75
+	// opens in an hour are of a channel that they have opened before.
+	loadedShare = 0.8
 )
 
 // web runs the web app's profile across connections.
@@ -39,6 +41,7 @@ func newWeb(ctx context.Context, u *user) *web {
 	if u.Preloaded {
 		w.app.Age(u.Rand("focus").Float64(), scenario.Seconds(3600/max(u.run.Human.Opens, 1)).Duration())
 		w.app.Knows = w.knows
+		w.app.HasLoaded = w.hasLoaded
 	}
 	if u.token != "" {
 		w.app.UseToken(u.token)
@@ -60,12 +63,6 @@ func newWeb(ctx context.Context, u *user) *web {
 		}
 		return err
 	}
-	started := time.Now()
-	u.every(ctx, mentionPollInterval, func() {
-		if w.isCaughtUp() {
-			_ = w.app.PollMentions(ctx, started) // Measure has recorded the failure
-		}
-	})
 	return w
 }
 
@@ -76,6 +73,12 @@ func (w *web) inForeground() bool { return w.Index%2 == 0 }
 func (w *web) knows(key string) bool {
 	hash := sha256.Sum256([]byte(w.self[0] + key))
 	return key == w.self[0] || float64(hash[0]) < 256*w.run.Web.Known
+}
+
+// hasLoaded reports whether a preloaded tab had already loaded a channel.
+func (w *web) hasLoaded(channel string) bool {
+	hash := sha256.Sum256([]byte(w.self[0] + channel))
+	return float64(hash[0]) < 256*loadedShare
 }
 
 // respond starts the requests that a live event causes. Measure records their failures.

@@ -31,10 +31,17 @@ func TestWeb_ReloadsOnlyTheVisiblePage(t *testing.T) {
 		require.Zero(t, pagesAfter(app.Reconnect), "a tab in the background")
 		app.Show("general")
 		require.Equal(t, 1, pagesAfter(app.Reconnect))
-		require.Equal(t, 2, pagesAfter(app.Return))
-		start := time.Now()
-		require.Equal(t, 3, pagesAfter(app.Return))
-		require.Equal(t, time.Minute, time.Since(start), "a second return waits for the end of the minute")
+		require.Equal(t, 1, pagesAfter(app.Return))
+		visit := func(channel string) func(context.Context) error {
+			return func(ctx context.Context) error {
+				_, err := app.Visit(ctx, channel)
+				return err
+			}
+		}
+		require.Equal(t, 2, pagesAfter(visit("sales")))
+		require.Equal(t, 2, pagesAfter(visit("general")), "a channel that the tab has kept")
+		require.Equal(t, 3, pagesAfter(app.Reconnect))
+		require.Equal(t, 4, pagesAfter(visit("sales")), "a kept channel after a reconnect")
 	})
 }
 
@@ -44,13 +51,13 @@ var company = []string{
 	"shape.wide_channels = 1", "web = {fraction = 1, known_fraction = 0}",
 }
 
-func TestWeb_RefreshesOnFocusEveryTenMinutes(t *testing.T) {
+func TestWeb_RefreshesOnFocusEveryHalfHour(t *testing.T) {
 	relay := &fakeRelay{}
 	r := relay.run(t, slices.Concat(company, []string{
 		"population.humans = 5", "human.opens_per_hour = 60", "ramp = [{users = 1, hold_secs = 3600}]",
 	})...)
 	require.NoError(t, r.Err())
-	require.InDelta(t, 5*5.5, len(relay.matching("/api/unread")), 5)
+	require.InDelta(t, 5*2, len(relay.matching("/api/unread")), 2)
 }
 
 func TestAnnouncement_CausesOnlyLookupsOfItsAuthor(t *testing.T) {
@@ -62,7 +69,7 @@ func TestAnnouncement_CausesOnlyLookupsOfItsAuthor(t *testing.T) {
 	require.InDelta(t, 80, ops[report.OpOpen].Count, 10)
 	require.InDelta(t, 20, ops["reaction"].Count, 10)
 	require.EqualValues(t, ops[report.OpOpen].Count, r.Steps[0].BurstPeople)
-	require.Len(t, relay.matching("/api/notifications"), 99, "the check before an alert")
+	require.Empty(t, relay.matching("/api/notifications"))
 	require.Len(t, relay.matching("/api/names"), 99)
 }
 

@@ -20,7 +20,6 @@ import (
 	"net/http"
 	"net/url"
 	"sync"
-	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
@@ -110,7 +109,7 @@ type step struct {
 
 func steps(ctx context.Context, app *sim.Web, first, second, conversation string, crowd []nostr.PubKey) []step {
 	open := func(channel string) error {
-		_, err := app.Open(ctx, channel, "")
+		_, err := app.Visit(ctx, channel)
 		return err
 	}
 	read := func(channel string) error { return errors.Join(open(channel), app.MarkRead(ctx, channel, nostr.ID{})) }
@@ -132,8 +131,10 @@ func steps(ctx context.Context, app *sim.Web, first, second, conversation string
 		{"switch", func() error { return read(second) }},
 		{"post", func() error { return errors.Join(publish(nostr.KindTyping, ""), publish(nostr.KindChat, "hello")) }},
 		{"arrival", func() error { return app.MarkRead(ctx, second, nostr.ID{}) }},
-		{"idle minute", func() error { return app.PollMentions(ctx, time.Now()) }},
+		{"idle minute", func() error { return nil }},
 		{"return", func() error { return app.Return(ctx) }},
+		{"reopen", func() error { return open(first) }},
+		{"reopen again", func() error { return open(second) }},
 		{"burst of reactions", func() error { return burst(nostr.KindReaction) }},
 		{"burst of messages", func() error { return burst(nostr.KindChat) }},
 	}

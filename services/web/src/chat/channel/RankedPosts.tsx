@@ -9,6 +9,7 @@ import type { ThreadSummary } from "../../relay/schema";
 import { subscribe } from "../../relay/socket";
 import { fetchHistory } from "../../state/activity";
 import { type Channel, channelPath } from "../../state/channels";
+import { onChannelEvent } from "../../state/messages";
 import { mayPost } from "../../state/posting";
 import { type Order, type RankedPost, rankPosts } from "../../state/ranking";
 import { fetchVotes } from "../../state/votes";
@@ -29,7 +30,6 @@ const liveKinds = [
   Kind.Deletion,
   Kind.DeleteEvent,
   Kind.SystemMessage,
-  threadSummaryKind,
 ];
 
 /** Loads the newest pages of posts, with all that is needed to rank them. */
@@ -61,13 +61,21 @@ function usePosts(channel: string, pages: number, order: Order) {
   const isFull = live.length >= maxLiveEvents;
   useEffect(() => {
     if (isFull) return setLive([]);
+    const add = (event: Event) => setLive((events) => [...events, event]);
+    // The channel's own subscription has the thread summaries.
+    const stop = onChannelEvent(
+      (event) => event.kind === threadSummaryKind && tagValue(event, "h") === channel && add(event),
+    );
     const close = subscribe({
       filters: [{ kinds: liveKinds, "#h": [channel], limit: 0 }],
-      onEvent: (event) => setLive((events) => [...events, event]),
+      onEvent: add,
       onGap: () => setLive([]),
       onStart: () => void mutate(),
     });
-    return () => void close();
+    return () => {
+      stop();
+      close();
+    };
   }, [channel, mutate, isFull]);
   const posts = useMemo(() => {
     const replaced = new Set(data?.replaced);
