@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/access"
 	"github.com/apiary-relay/apiary/pkg/platform/commitlog"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
+	"github.com/apiary-relay/apiary/pkg/platform/postgres/stmt"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
 
@@ -37,7 +38,7 @@ func (s *Store) run(
 	ctx context.Context, plans []plan.Plan, scan func(int, pgx.Rows) (int, error), observe Observer,
 ) error {
 	h, err := s.runBatch(ctx, reading{
-		plans: plans, observe: observe, reset: func() {},
+		plans: plans, observe: observe, reset: func() {}, ignoresHead: true,
 		scan: func(i int, rows pgx.Rows, _ *head) (plan.Result, error) {
 			n, err := scan(i, rows)
 			return plan.Result{Rows: int64(n)}, err
@@ -59,6 +60,8 @@ type reading struct {
 	plans []plan.Plan
 	// hasHead is true if the plans' rows include the head, which scan must then set.
 	hasHead bool
+	// ignoresHead is true if the caller uses none of the head, so that only its field standby is read.
+	ignoresHead bool
 	// reset discards the results of an earlier attempt. It is called before each one.
 	reset func()
 	// scan reads the rows of plans[i]. They replace that plan's earlier rows.
@@ -204,9 +207,13 @@ func prober(ctx context.Context, conn *pgx.Conn) plan.Prober {
 	}
 }
 
+var sqlIsStandby = stmt.Query0[bool](`SELECT pg_catalog.pg_is_in_recovery()`)
+
 // queue adds the statements of r to b, except for the plans that need to walk.
 func (r *reading) queue(b *pgx.Batch, h *head) {
-	if !r.hasHead {
+	if r.ignoresHead {
+		sqlIsStandby().QueueScan(b, &h.standby)
+	} else if !r.hasHead {
 		var epoch, seq *int64
 		if r.after != nil {
 			epoch = &r.after.Epoch
