@@ -68,7 +68,10 @@ func (s *Service) jobs() []lifecycle.Job {
 			Step: lifecycle.WhileFull(resealPage, s.vault().Reseal),
 		},
 		{Name: "retention", Interval: time.Minute, Timeout: retention.Interval, Step: s.applyRetention},
-		{Name: "storage-quotas", Local: true, Interval: 5 * time.Second, Step: lifecycle.Paced(s.eventQuota.Step)},
+		{
+			Name: "storage-quotas", Local: true, Interval: 5 * time.Second, BacksOff: true,
+			Step: lifecycle.Paced(s.eventQuota.Step),
+		},
 		{Name: "quota-usage", Local: true, Interval: time.Minute, Step: lifecycle.Once(s.headroom.Refresh)},
 		{Name: "legal-holds", Local: true, Interval: time.Minute, Step: lifecycle.Sequence(
 			s.countHolds,
@@ -85,10 +88,13 @@ func (s *Service) jobs() []lifecycle.Job {
 			Step: lifecycle.Paced(lifecycle.UntilEmpty(events.ErasePage, s.sweep("expired events", 0, s.expireEvents))),
 		},
 		{
-			Name: "reminders", Interval: time.Second,
+			Name: "reminders", Interval: time.Second, BacksOff: true, DueWithin: s.store.RemindsWithin,
 			Step: lifecycle.WhileFull(reminderPage, s.publishReminders),
 		},
-		{Name: "scheduled-messages", Interval: time.Second, Step: lifecycle.WhileFull(reminderPage, s.later.Release)},
+		{
+			Name: "scheduled-messages", Interval: time.Second, BacksOff: true, DueWithin: s.later.DueWithin,
+			Step: lifecycle.WhileFull(reminderPage, s.later.Release),
+		},
 		{Name: "agent-turns", Interval: 5 * time.Second, Wake: s.agents.Due.Fired, Step: s.agents.Work},
 		{Name: "agent-claims", Local: true, Interval: time.Second, Step: lifecycle.Once(s.agents.WakeClaims)},
 		{Name: "integrations", Interval: time.Minute, Step: lifecycle.Sequence(
@@ -115,7 +121,7 @@ func (s *Service) jobs() []lifecycle.Job {
 				s.sweep("items in the trash", api.TrashPeriod, s.trash.Sweep))),
 		},
 		{
-			Name: "huddle-chats", Interval: 2 * time.Second,
+			Name: "huddle-chats", Interval: 2 * time.Second, BacksOff: true,
 			Step: lifecycle.Paced(lifecycle.UntilEmpty(trashPage, s.trash.SyncChats)),
 		},
 		{
@@ -124,8 +130,8 @@ func (s *Service) jobs() []lifecycle.Job {
 				s.sweep("banned keys' memberships", api.RemovalDelay, s.moderation.RemoveLeavers))),
 		},
 		{Name: "replays", Interval: 2 * time.Second, Step: lifecycle.UntilEmpty(erasurePage, replayer.Step)},
-		{Name: "deleted-communities", Interval: 5 * time.Second, Wake: s.deleted.Fired, Step: s.purgeCommunity},
-		{Name: "member-lists", Interval: 2 * time.Second, Step: lifecycle.Sequence(
+		{Name: "deleted-communities", Interval: 5 * time.Second, BacksOff: true, Wake: s.deleted.Fired, Step: s.purgeCommunity},
+		{Name: "member-lists", Interval: 2 * time.Second, BacksOff: true, Step: lifecycle.Sequence(
 			lifecycle.WhileFull(channelPage, s.channels.SignMemberLists),
 			lifecycle.WhileFull(channelPage, s.members.SignMemberLists),
 			lifecycle.Paced(lifecycle.UntilEmpty(groupPage, s.channels.SendNotifications)),
@@ -135,11 +141,11 @@ func (s *Service) jobs() []lifecycle.Job {
 			Step: lifecycle.UntilEmpty(groupPage, s.groups.Sweep),
 		},
 		{
-			Name: "repository-state", Interval: 2 * time.Second,
+			Name: "repository-state", Interval: 2 * time.Second, BacksOff: true,
 			Step: lifecycle.WhileFull(channelPage, s.repos.PublishOutdated),
 		},
 		{
-			Name: "channel-state", Interval: 2 * time.Second,
+			Name: "channel-state", Interval: 2 * time.Second, BacksOff: true,
 			Step: lifecycle.Paced(lifecycle.WhileFull(channelPage, s.channels.SignSnapshots)),
 		},
 		{Name: "channels", Interval: 10 * time.Second, Step: lifecycle.Sequence(
@@ -162,7 +168,7 @@ func (s *Service) jobs() []lifecycle.Job {
 			lifecycle.WhileFull(rowPage, s.sweep("agent turns", agents.Retention, s.agents.Prune)),
 			lifecycle.WhileFull(rowPage, s.expireBans),
 		)},
-		{Name: "commit-log", Local: true, Interval: 5 * time.Second, Step: lifecycle.Sequence(
+		{Name: "commit-log", Local: true, Interval: 5 * time.Second, BacksOff: true, Step: lifecycle.Sequence(
 			lifecycle.WhileFull(rowPage, s.trimLog),
 			s.updateLogMetrics,
 		)},

@@ -49,6 +49,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 		Key:      key,
 		Publish: func(ctx context.Context, p events.Published) {
 			s.publisher.Publish(ctx, p)
+			s.demand.NoteCommit()
 			s.agents.Committed(p)
 			s.waker.Committed(p)
 			traceMessages(ctx, p)
