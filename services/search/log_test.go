@@ -18,7 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
-// addEntry appends a reminder or summary to a community's log.
+// addEntry appends a reminder, summary or notice to a community's log.
 func addEntry(t *testing.T, db *fixture.DB, community tenant.ID, entryType string, e *nostr.Event) {
 	t.Helper()
 	h, _ := e.Channel()
@@ -27,7 +27,7 @@ WITH head AS (UPDATE commitlog.heads SET seq = seq + 1 WHERE community_id = $1 R
 INSERT INTO commitlog.entries (community_id, seq, committed_at, created_at, channel_id, due_at, kind,
     type, id, pubkey, body)
 SELECT $1, seq, now(), $2, (SELECT id FROM ingest.channels WHERE community_id = $1 AND h = $3),
-    CASE $5 WHEN 'reminder' THEN 77 END, $4, $5, $6, $7, CASE $5 WHEN 'summary' THEN $8::bytea END
+    CASE $5 WHEN 'reminder' THEN 77 END, $4, $5, $6, $7, CASE WHEN $5 <> 'reminder' THEN $8::bytea END
 FROM head`, community, e.CreatedAt, h, int32(e.Kind), entryType, e.ID[:], e.PubKey[:], commitlog.Pack(nostrtest.Raw(e)))
 }
 
@@ -44,6 +44,16 @@ func TestReadLog(t *testing.T) {
 		return resp, raws
 	}
 	message := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Channel("team"))
+
+	t.Run("has the notices of changed histories", func(t *testing.T) {
+		community := db.Community(t, "closed")
+		db.Channel(t, community, "team", "private")
+		notice := nostrtest.Event(t, "relay", nostrtest.Kind(nostr.KindHistoryChanged), nostrtest.Channel("team"))
+		addEntry(t, db, community, "notice", notice)
+		resp, raws := read(t, community, nil)
+		require.Equal(t, rawJSON(notice), raws)
+		require.Equal(t, "team", resp.GetBatch().GetEnvelopes()[0].GetHeader().GetChannel())
+	})
 
 	t.Run("headers agree with access checks and heads", func(t *testing.T) {
 		community := db.Community(t, "closed")

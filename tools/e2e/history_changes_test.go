@@ -42,7 +42,7 @@ func (h *channelFixture) sibling(opts ...nostrtest.Option) *channelFixture {
 func testSubscriptionStatus(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	f := newReadFixture(t, c, nostrtest.Tag("private"))
-	page, err := api.GetHistory.Call(t.Context(), f.sam, api.HistoryRequest{Channel: f.id})
+	page, err := api.GetHistory.Call(t.Context(), f.sam, api.HistoryRequest{Timeline: f.top})
 	require.NoError(t, err)
 	require.NotEmpty(t, page.Channel.Version)
 	require.Equal(t, page.Channel, statusOf(t, c, "sam", f.id))

@@ -159,6 +159,9 @@ func testChannelStatus(t *testing.T, h hosting) {
 		t.Helper()
 		page, err := api.GetHistory.Call(t.Context(), reader.api, request)
 		require.NoError(t, err)
+		if page.Channel != nil {
+			page.Channel.Version = "" // it is opaque; see testHistoryNotices
+		}
 		return page.Channel
 	}
 	h.channel(alice, "dev", "open", "carol")

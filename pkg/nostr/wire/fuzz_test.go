@@ -387,7 +387,9 @@ func requireFilter(t *testing.T, raw []byte, f nostr.Filter) {
 			}
 			requireList(t, kinds, f.Kinds)
 			empty = empty || len(f.Kinds) == 0
-		case "cursor": // belongs to the frame
+		case "cursor", "status": // belong to the frame
+		case "mentions":
+			require.Equal(t, unmarshal[bool](t, value), f.Mentions)
 		case "since":
 			require.Equal(t, unmarshal[int64](t, value), *f.Since)
 		case "until":

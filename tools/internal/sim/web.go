@@ -252,8 +252,9 @@ func (w *Web) listGroups(ctx context.Context) error {
 	return err
 }
 
-// Open shows a channel that the tab has not loaded, or a thread in it, and returns the IDs of the messages. Like the app's ChannelView, it
-// loads a channel's activity and its messages at the same time. It fails if any of its requests does.
+// Open shows a channel that the tab has not loaded, or a thread in it, and returns the IDs of the messages.
+// Like the app's ChannelView, it loads a channel's activity and its messages at the same time. It fails if any of its
+// requests does.
 func (w *Web) Open(ctx context.Context, channel, thread string) (ids []string, err error) {
 	var group errgroup.Group
 	if thread == "" {
