@@ -247,6 +247,23 @@ test("a return and ten idle minutes read nothing, and a reopen only subscribes",
   expect(sent).toEqual(["CLOSE", "REQ with status", "CLOSE", "REQ with status"]);
 });
 
+test("a reader gets each thread summary once", async ({ owner, newPage }) => {
+  const root = await owner.publish(Kind.Chat, { h }, "question");
+  const page = await newPage();
+  const summaries: string[] = [];
+  page.on("websocket", (socket) =>
+    socket.on("framereceived", ({ payload }) => {
+      if (String(payload).includes("descendant_count")) summaries.push(String(payload));
+    }),
+  );
+  await openAs(page, owner);
+  await expect(message(page, "question")).toBeVisible();
+  await owner.publish(Kind.Chat, replyTo(root), "answer");
+  await owner.publish(Kind.Chat, { h }, "later");
+  await expect(message(page, "later")).toBeVisible();
+  expect(summaries).toHaveLength(1);
+});
+
 test("a mention arrives from a channel that the user has not joined", async ({ owner, newPage }) => {
   const sam = await owner.addMember("Sam");
   const page = await openAs(await newPage(), sam, "/inbox");
