@@ -16,7 +16,7 @@ var (
 	// filter with extensions follow, in order.
 	QueryEvents = define[Verbatim[[]Filter], Verbatim[[]Event]](Route{
 		Pattern: "POST /query", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesRead},
-		MaxBody: FrameLimit, ReadOnly: true, Compress: true,
+		MaxBody: FrameLimit, ReadOnly: true, // no Compress, because a stored join request has its invite code
 	})
 	// CountEvents counts stored events (NIP-45).
 	CountEvents = define[Verbatim[[]Filter], Count](Route{

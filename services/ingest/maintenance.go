@@ -130,7 +130,10 @@ func (s *Service) jobs() []lifecycle.Job {
 				s.sweep("banned keys' memberships", api.RemovalDelay, s.moderation.RemoveLeavers))),
 		},
 		{Name: "replays", Interval: 2 * time.Second, Step: lifecycle.UntilEmpty(erasurePage, replayer.Step)},
-		{Name: "deleted-communities", Interval: 5 * time.Second, BacksOff: true, Wake: s.deleted.Fired, Step: s.purgeCommunity},
+		{
+			Name: "deleted-communities", Interval: 5 * time.Second, BacksOff: true, Wake: s.deleted.Fired,
+			Step: s.purgeCommunity,
+		},
 		{Name: "member-lists", Interval: 2 * time.Second, BacksOff: true, Step: lifecycle.Sequence(
 			lifecycle.WhileFull(channelPage, s.channels.SignMemberLists),
 			lifecycle.WhileFull(channelPage, s.members.SignMemberLists),

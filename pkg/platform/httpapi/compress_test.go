@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 )
 
@@ -95,4 +97,13 @@ func TestRoutes_CompressNoFieldThatLooksLikeACredential(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A join request is the only stored event to which the relay's protocol adds a credential: its invite code.
+func TestRoutes_CompressNoJoinRequest(t *testing.T) {
+	t.Parallel()
+	require.False(t, api.QueryEvents.Route.Compress, "a filter can select any kind")
+	require.NotContains(t, api.MessageKinds(), nostr.KindJoinRequest, "pages are compressed")
+	require.False(t, kind.Of(nostr.KindJoinRequest).Searchable, "search results are compressed")
+	require.True(t, nostr.KindRelayInvite.IsEphemeral(), "no read finds the event with a new invite's code")
 }
