@@ -243,7 +243,7 @@ WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now()) AND (max_
 			im.state.add(r)
 			if expiresAt == 0 { // the date is not part of the digest, so a later run does not move it
 				r.ExpiresAt = time.Now().Add(api.MaxInviteTTL).Unix()
-				im.state.narrow("Invites without an end expire 30 days after their first import", r.GetId()[:8])
+				im.state.narrow("Invites without an end expire 30 days after their first import", fmt.Sprintf("%.4x", hash))
 			}
 			return nil
 		})
