@@ -202,6 +202,8 @@ func (f *fakeRelay) serveSocket(conn *websocket.Conn) {
 			if r.closeLater {
 				f.send(conn, time.Second, wire.AppendClosed(nil, sub.id, "error: lagged"))
 			}
+		case `"READ"`:
+			f.send(conn, r.delay, wire.AppendEOSE(nil, sub.id))
 		case `"CLOSE"`:
 			delete(f.subs, sub)
 		default:
