@@ -30,6 +30,7 @@ func wantCallers(method string) []string {
 		{"ingest.v1.AgentService/Attest", "gateway media"},
 		{"ingest.v1.ImportService/", "operator"},
 		{"ingest.v1.IdentityService/ClaimByEmail", "workflow"},
+		{"ingest.v1.RelayService/AnnounceNotifications", "workflow"},
 		{"ingest.v1.RelayService/PublishAsRelay", "workflow"},
 		{"ingest.v1.RelayService/ResolveMentions", "workflow"},
 		{"ingest.v1.RelayService/TranslateSlackIDs", "workflow"},

@@ -34,7 +34,8 @@ var systemProbes = []probe{
 
 // systemGoForms are the declarations of system.go that have no SQL.
 var systemGoForms = []string{
-	"SystemType", "SystemEvents", "SystemNotices", "Has", "ReachOf", "ReachFor", "OmittedNotices",
+	"Has", "HistoryNotices", "Mentions", "OmittedNotices", "ReachFor",
+	"ReachOf", "SystemEvents", "SystemNotices", "SystemType",
 }
 
 func TestOmittedNotices_ReplaceTheTagOnlyForChatNotices(t *testing.T) {

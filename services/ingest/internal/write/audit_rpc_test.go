@@ -55,6 +55,7 @@ var unaudited = map[string]string{
 	"ConsumeToken":    "replay protection; the authenticated request is audited instead",
 
 	"PublishRepositoryState": "media audits the push",
+	"AnnounceNotifications":  "the notice is ephemeral",
 	"TranslateSlackIDs":      "read-only",
 	"ImportSlackIDs":         "grants nothing, and follows ImportAuthors or ExportEvents",
 	"SealWorkflowSecret":     "stateless",
