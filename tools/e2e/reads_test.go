@@ -36,7 +36,7 @@ var readCases = []testCase{
 	{"every client reads one order", testOneHistoryOrder},
 	{"a thread keeps its place", testPlaceholders},
 	{"a changed summary is newer", testSummaryVersions},
-	{"a subscription is answered with its channel's status", testSubscriptionStatus},
+	{"a subscription gets the channel status", testSubscriptionStatus},
 	{"an erasure raises a version and a notice", testHistoryNotices},
 	{"mentions arrive from readable channels", testLiveMentions},
 	{"changed notification settings are announced", testNotificationNotices},
