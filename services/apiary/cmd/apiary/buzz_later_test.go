@@ -13,12 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/s3test"
 )
 
 // newLaterBuzzTest has a small team in the schema of a later Buzz.
 func newLaterBuzzTest(t *testing.T) *buzzTest {
 	t.Helper()
-	b := newBuzzTest(t)
+	b := newBuzzTest(t, s3test.StandIn(t))
 	schema, err := os.ReadFile("testdata/buzz_later.sql")
 	require.NoError(t, err)
 	b.sql(string(schema))
@@ -119,13 +120,14 @@ func TestImportBuzz_KeepsLaterRestrictions(t *testing.T) {
 	b.post("lobby", "alice", 9, linkedLater)
 	b.move("--final")
 
-	for _, user := range []string{"bob", "carol"} {
+	for user, wantFiles := range map[string][]string{"bob": {"shared", "linked later"}, "carol": {"shared"}} {
 		messages, files, _ := b.reads(user)
 		require.Contains(t, messages, "in-news", user)
-		for _, text := range []string{"in-secret", "in-hidden", "in-config", "by-dave", "edit-of-deleted"} {
+		require.Equal(t, user == "bob", slices.Contains(messages, "in-secret"), "only its guest reads a private channel")
+		for _, text := range []string{"in-hidden", "in-config", "by-dave", "edit-of-deleted"} {
 			require.NotContains(t, messages, text, user)
 		}
-		require.Equal(t, []string{"shared"}, files, user)
+		require.ElementsMatch(t, wantFiles, files, user)
 		for _, channel := range []string{"news", "turning"} {
 			if user == "carol" {
 				require.NoError(t, b.publish(buzzHost, user, 9021, "", "h "+uid(channel)), channel)

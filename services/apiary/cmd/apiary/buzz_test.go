@@ -51,9 +51,8 @@ type buzzTest struct {
 // uid is the SQL function of the same name.
 func uid(name string) string { return uuid.UUID(md5.Sum([]byte(name))).String() }
 
-func newBuzzTest(t *testing.T) *buzzTest {
+func newBuzzTest(t *testing.T, s3 objstore.Config) *buzzTest {
 	t.Helper()
-	s3 := s3test.New(t)
 	url := pgtest.Empty(t)
 	dir := home(t)
 	s := serve(t, dir, "--postgres.url", pgtest.URL(t))
@@ -64,7 +63,7 @@ func newBuzzTest(t *testing.T) *buzzTest {
 		args: []string{
 			"import", "buzz", buzzHost, "--buzz.postgres-url", url, "--buzz.bucket", s3.Bucket,
 			"--buzz.endpoint", s3.Endpoint, "--buzz.access-key", s3.AccessKey.Reveal(),
-			"--buzz.secret-key", s3.SecretKey.Reveal(),
+			"--buzz.secret-key", s3.SecretKey.Reveal(), "--buzz.region", s3.Region,
 		},
 	}
 	var err error
@@ -302,7 +301,7 @@ func (b *buzzTest) requireRows(table, columns string, want ...string) {
 
 func TestImportBuzz(t *testing.T) {
 	t.Parallel()
-	b := newBuzzTest(t)
+	b := newBuzzTest(t, s3test.New(t))
 	b.populate()
 	var packs []string
 	commit := b.push(&packs)

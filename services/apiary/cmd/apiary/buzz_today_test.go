@@ -36,6 +36,9 @@ func (b *buzzTest) query(user string, k nostr.Kind, channel string) (events []*n
 	require.NoError(b, err)
 	defer c.Close()
 	f := nostr.Filter{Kinds: []nostr.Kind{k}}
+	if k == nostr.KindSendLater { // a filter for them must name their author
+		f.Authors = []nostr.PubKey{nostrtest.PubKey("bob")}
+	}
 	if channel != "" {
 		f.Tags = []nostr.TagCondition{{Name: 'h', Values: []string{uid(channel)}}}
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/testkit/s3test"
 )
 
 func (h *historyTest) fails(message string, args ...string) {
@@ -90,7 +92,7 @@ func testSyncModes(h *historyTest) {
 
 func TestImportBuzz_KeepsTheReadersOfAnOpenRelay(t *testing.T) {
 	t.Parallel()
-	b := newBuzzTest(t)
+	b := newBuzzTest(t, s3test.New(t))
 	b.populate()
 	b.sql(`UPDATE test.relay SET requires_membership = false`)
 	var packs []string
