@@ -4561,12 +4561,15 @@ components:
         host: {type: string}
         request_id: {type: string}
         stage: {type: string, description: 'stage is requested, purging or deleted.'}
+        status:
+          type: string
+          description: status is Buzz's name for stage, and has the same value.
         requested_at: {type: integer, description: requested_at is in Unix seconds.}
         removed:
           type: integer
           description: removed is the number of rows purged so far.
       type: object
-      required: [community_id, host, request_id, stage, requested_at, removed]
+      required: [community_id, host, request_id, stage, status, requested_at, removed]
       description: Deletion is the progress of a deletion.
     DeletionRequest:
       properties:
@@ -4576,6 +4579,9 @@ components:
         request_id:
           type: string
           description: request_id is an idempotency key of 1 to 128 bytes.
+        acknowledgement_version:
+          type: integer
+          description: acknowledgement_version is optional. Buzz requires it, and knows only version 1, which accepts that the deletion is permanent.
       type: object
       required: [owner_pubkey, request_id]
       description: DeletionRequest confirms a deletion with the community's owner.

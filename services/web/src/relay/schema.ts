@@ -4681,6 +4681,8 @@ export interface components {
             request_id: string;
             /** @description stage is requested, purging or deleted. */
             stage: string;
+            /** @description status is Buzz's name for stage, and has the same value. */
+            status: string;
             /** @description requested_at is in Unix seconds. */
             requested_at: number;
             /** @description removed is the number of rows purged so far. */
@@ -4693,6 +4695,8 @@ export interface components {
             owner_pubkey: string;
             /** @description request_id is an idempotency key of 1 to 128 bytes. */
             request_id: string;
+            /** @description acknowledgement_version is optional. Buzz requires it, and knows only version 1, which accepts that the deletion is permanent. */
+            acknowledgement_version?: number;
         };
         /** @description Descriptor describes a stored blob (BUD-02). The optional fields have the same names as in Buzz. */
         Descriptor: {
