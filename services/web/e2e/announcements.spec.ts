@@ -1,6 +1,7 @@
 import { expect } from "@playwright/test";
 import { Client } from "../demo/client";
 import { Kind } from "../src/relay/events";
+import { check } from "./check";
 import {
   act,
   button,
@@ -17,6 +18,7 @@ import {
 test("a converted channel's members only read and react", async ({ owner, newPage }) => {
   const h = "news";
   await owner.publish(Kind.CreateChannel, { h, name: "news" });
+  await owner.publish(Kind.CreateChannel, { h: "lounge", name: "lounge" });
   const amy = await owner.addMember("Amy Chen");
   await amy.publish(Kind.JoinRequest, { h });
   const page = await openAs(await newPage(), owner, `/channels/${h}`);
@@ -36,10 +38,13 @@ test("a converted channel's members only read and react", async ({ owner, newPag
     await chooseFromMenu(button(page, "Channel menu"), "Edit channel");
     await page.getByRole("checkbox", { name: "Announcement channel" }).check();
     await page.getByRole("checkbox", { name: "Make its current members read-only" }).check();
+    await check(page, "announcement-settings", "Make its current members read-only");
     await submitDialog(page, "Save");
     await expect(member.getByText("You can read and react, but not post.")).toBeVisible();
     await expect(composer(member)).toBeHidden();
     await expect(composer(page)).toBeVisible();
+    await check(member, "announcement-reader", "We ship on Friday");
+    await check(page, "announcement-owner", "We ship on Friday");
   });
 
   await test.step("a reader reacts", async () => {
@@ -48,9 +53,17 @@ test("a converted channel's members only read and react", async ({ owner, newPag
     await expect(message(page, "We ship on Friday").getByRole("button", { name: "👍 1" })).toBeVisible();
   });
 
+  await test.step("a reader cannot forward to the channel", async () => {
+    await act(message(member, "We ship on Friday"), "Forward");
+    await expect(member.getByRole("option", { name: "lounge" })).toBeVisible();
+    await expect(member.getByRole("option", { name: "news" })).toBeHidden();
+    await member.keyboard.press("Escape");
+  });
+
   await test.step("the owner lets her post again", async () => {
     await chooseFromMenu(button(page, "Channel menu"), "Members");
     await expect(page.getByRole("listitem").filter({ hasText: "Amy Chen" })).toContainText("Read-only");
+    await check(page, "announcement-members", "Read-only");
     await chooseFromMenu(button(page, "Manage Amy Chen"), "Make member");
     await say(member, "Thanks");
   });

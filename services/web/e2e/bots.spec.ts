@@ -1,5 +1,6 @@
 import { expect } from "@playwright/test";
 import { Kind } from "../src/relay/events";
+import { check } from "./check";
 import {
   abandonDialog,
   act,
@@ -74,4 +75,5 @@ test("an admin creates a bot, and moves a webhook and a workflow to it", async (
   await owner.callWebhook(`${baseUrl}chat.postMessage`, { token, channel: "#deploys", text: "@nobody" });
   await openAdmin(page, "Bots");
   await expect(section).toContainText(/#deploys.*Last problem.*@nobody.*Nightly build/);
+  await check(page, "admin-bot-webhooks", "Nightly build");
 });

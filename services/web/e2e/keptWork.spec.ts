@@ -6,6 +6,7 @@ import type { Client } from "../demo/client";
 import { type Event, Kind, now } from "../src/relay/events";
 import { check } from "./check";
 import { act, button, field, message, openAs, say, test } from "./fixtures";
+import { holdFrames } from "./held";
 import { general, withSam } from "./team";
 
 const roundTripMs = 300;
@@ -144,6 +145,34 @@ test("no key discards a half-filled form", async ({ owner, newPage }) => {
   await check(page, "discard-form", "Discard your changes?");
   await button(question, "Discard").click();
   await expect(page.getByRole("combobox", { name: "Channel or person" })).toBeFocused();
+});
+
+test("the question about a form ends when the relay has saved the form", async ({ owner, newPage }) => {
+  await withSam(owner);
+  const page = await newPage();
+  const release = await holdFrames(page, "launch");
+  await openAs(page, owner, "/channels/general");
+  await button(page, "New channel").click();
+  await field(page, "Name").fill("launch");
+  await page.keyboard.press("Enter");
+  await page.keyboard.press("Escape");
+  await expect(page.getByText("They have not been saved.")).toBeVisible();
+  release();
+  await expect(page.getByRole("dialog")).toBeHidden();
+  await expect(page.getByPlaceholder("Message #launch")).toBeVisible();
+});
+
+test("Escape asks before it drops a file that an edit has added", async ({ owner, newPage }) => {
+  await withSam(owner);
+  await owner.publish(Kind.Chat, general, "Plan");
+  const page = await openSlowly(newPage, owner, "/channels/general");
+  await act(message(page, "Plan"), "Edit");
+  const file = { name: "plan.bin", mimeType: "", buffer: Buffer.of(0, 1, 2) };
+  await page.getByRole("article").locator("input[type=file]").setInputFiles(file);
+  await expect(button(page, "Remove plan.bin")).toBeVisible();
+  await field(page, "Edit message").press("Escape");
+  await button(page, "Go back").click();
+  await expect(button(page, "Remove plan.bin")).toBeVisible();
 });
 
 test("a secret that is shown once stays until it is copied", async ({ owner, newPage }) => {

@@ -3,6 +3,7 @@ import { Kind } from "../src/relay/events";
 import { check } from "./check";
 import { declareCommunity, signInAs, startProvider } from "./company";
 import { button, composer, link, message, openAs, originOf, submitDialog, test } from "./fixtures";
+import { gate, holdFrames } from "./held";
 import { general, withSam } from "./team";
 
 async function schedule(page: Page, text: string) {
@@ -53,6 +54,54 @@ test("a message that was not sent is shown with its text and the cause", async (
   await check(page, "scheduled-failed", "The session that scheduled it was revoked.");
   await button(message(page, "Written on the lost laptop"), "Discard").click();
   await expect(page.getByText("No scheduled messages")).toBeVisible();
+  await button(page, "Undo").click();
+  await expect(message(page, "Written on the lost laptop")).toBeVisible();
+});
+
+test("what is typed while the dialog loads is scheduled too", async ({ owner, newPage }) => {
+  await withSam(owner);
+  const page = await newPage({ serviceWorkers: "block" });
+  const script = gate();
+  await page.route(/scheduleDialogs/, (route) => script.opened.then(() => route.continue()));
+  await openAs(page, owner, "/channels/general");
+  await composer(page).fill("Good morning");
+  await button(page, "Send later").click();
+  await composer(page).fill("Good morning, team");
+  script.open();
+  await submitDialog(page, "Schedule");
+  await openList(page);
+  await expect(page.getByRole("article")).toHaveText([/Good morning, team/]);
+});
+
+test("what is typed before the relay has the scheduled message stays", async ({ owner, newPage }) => {
+  await withSam(owner);
+  const page = await newPage();
+  const release = await holdFrames(page, "not_before");
+  await openAs(page, owner, "/channels/general");
+  await composer(page).fill("Good morning");
+  await button(page, "Send later").click();
+  await button(page, "Schedule").click();
+  await button(page.getByRole("dialog"), "Close").click();
+  await composer(page).fill("The next message");
+  release();
+  await expect(page.getByText("Scheduled for")).toBeVisible();
+  await expect(composer(page)).toHaveValue("The next message");
+});
+
+test("the list is not called empty while it loads", async ({ owner, newPage }) => {
+  await withSam(owner);
+  await schedule(await openAs(await newPage(), owner, "/channels/general"), "Good morning");
+  const page = await newPage({ serviceWorkers: "block" });
+  const statuses = gate();
+  await page.route("**/query", async (route) => {
+    if (route.request().postData()?.includes(`[${Kind.SendLaterStatus}]`)) await statuses.opened;
+    await route.continue();
+  });
+  await openAs(page, owner, "/scheduled");
+  await expect(page.getByRole("heading", { name: "Scheduled", exact: true })).toBeVisible();
+  await expect(page.getByText("No scheduled messages")).toBeHidden();
+  statuses.open();
+  await expect(message(page, "Good morning")).toBeVisible();
 });
 
 test("someone with company sign-in can schedule a message", async ({ newPage }) => {

@@ -1,7 +1,8 @@
 import { expect } from "@playwright/test";
 import { seedIncident } from "../demo/incident";
 import { Kind } from "../src/relay/events";
-import { button, chooseFromMenu, field, link, message, openAs, test } from "./fixtures";
+import { check } from "./check";
+import { button, chooseFromMenu, field, link, message, openAs, submitDialog, test } from "./fixtures";
 
 test("an admin manages webhooks, and the sample incident is one thread", async ({
   owner,
@@ -40,4 +41,23 @@ test("an admin manages webhooks, and the sample incident is one thread", async (
     /Done/,
     /^Alertmanager\s*Bot.*RESOLVED/s,
   ]);
+});
+
+test("an admin lists all webhooks, and revokes one in a private channel", async ({ owner, newPage }) => {
+  const priya = await owner.addMember("Priya");
+  const page = await openAs(await newPage(), owner, "/admin/webhooks");
+  await check(page, "admin-webhooks-empty", "No webhooks yet");
+  await owner.publish(Kind.CreateChannel, { h: "deploys", name: "deploys" });
+  await owner.post("/api/webhooks", { channel: "deploys", name: "Nightly build" });
+  await priya.publish(Kind.CreateChannel, { h: "pay", name: "payroll", visibility: "private" });
+  const { url } = await priya.post<{ url: string }>("/api/webhooks", { channel: "pay", name: "Salaries" });
+  await page.reload();
+  await check(page, "admin-webhooks", "Nightly build");
+  await expect(page.getByRole("main")).not.toContainText(/payroll|Salaries/);
+  const row = page.getByRole("row").filter({ hasText: "A private channel" });
+  await button(row, "Revoke").click();
+  await check(page, "admin-webhooks-revoke", "Its URL stops working");
+  await submitDialog(page, "Revoke for good");
+  await expect(row).toBeHidden();
+  await expect(owner.callWebhook(url, { text: "Again" })).rejects.toThrow("no such webhook");
 });

@@ -8,13 +8,13 @@ import { t, tContext } from "../i18n";
 import { Section } from "../inbox/parts";
 import { Destination } from "../inbox/Unsent";
 import { now } from "../relay/events";
-import { dismiss, useSends } from "../state/scheduled";
+import { dismiss, undoDismissal, useSends, useSendsLoaded } from "../state/scheduled";
 import type { Send } from "../state/scheduledSends";
 import { cancel, schedule } from "../state/scheduling";
 import { ActionButton } from "../ui/actions";
 import { formatRecent } from "../ui/format";
 import { Page } from "../ui/layout";
-import { Empty } from "../ui/states";
+import { Empty, Loading } from "../ui/states";
 import { offerUndo, UndoBar } from "../ui/undo";
 import { hideFailureNotice } from "./scheduledNotices";
 
@@ -34,16 +34,25 @@ function explain(failure: string): string {
 /** Lists the user's scheduled messages, after those that were not sent. */
 export default function Scheduled() {
   const sends = useSends();
+  const isLoaded = useSendsLoaded();
   const failed = sends.filter(({ failure }) => failure);
   const pending = sends.filter(({ failure }) => !failure);
   useEffect(hideFailureNotice, []);
   const cards = (list: Send[]) => list.map((send) => <Card key={send.id} send={send} />);
+  const retention = (
+    <Text size="xs" c="dimmed">
+      {t("Each is kept for 7 days.")}
+    </Text>
+  );
   return (
     <>
       <Page title={tContext("messages", "Scheduled")}>
-        <Section title={t("Not sent")}>{cards(failed)}</Section>
+        <Section title={t("Not sent")} action={retention}>
+          {cards(failed)}
+        </Section>
         <Section title={t("Waiting to be sent")}>{cards(pending)}</Section>
-        {sends.length === 0 && (
+        {!isLoaded && <Loading />}
+        {isLoaded && sends.length === 0 && (
           <Empty icon={Clock} title={t("No scheduled messages")}>
             {t("Write a message, and choose “Send later”. Nobody else can read it until it is sent.")}
           </Empty>
@@ -61,6 +70,10 @@ function Card({ send }: { send: Send }) {
     offerUndo(t("Canceled the scheduled message."), () =>
       schedule(message, Math.max(message.created_at, now())),
     );
+  };
+  const discard = () => {
+    dismiss(send);
+    offerUndo(t("Discarded the message on this device."), () => undoDismissal(send));
   };
   return (
     <article className="card">
@@ -85,7 +98,7 @@ function Card({ send }: { send: Send }) {
             <Button size="xs" variant="default" onClick={() => copy("Text", message.content)}>
               {t("Copy text")}
             </Button>
-            <Button size="xs" variant="default" onClick={() => dismiss(send)}>
+            <Button size="xs" variant="default" onClick={discard}>
               {t("Discard")}
             </Button>
           </>

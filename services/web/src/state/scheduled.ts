@@ -14,11 +14,17 @@ const maxInstructions = 200;
 
 const useEvents = create(() => noSends);
 
+/** False while the list is empty only because the relay has not answered. */
+export const useSendsLoaded = create(() => false);
+
 /** The failed sends that the user has dealt with on this device. The relay has no way to delete one. */
 const useDismissed = create(persist(() => ({ ids: [] as string[] }), { name: "dismissed-sends" }));
 
 export const dismiss = ({ id }: Send) =>
   useDismissed.setState(({ ids }) => ({ ids: [...ids, id].slice(-maxInstructions) }));
+
+export const undoDismissal = ({ id }: Send) =>
+  useDismissed.setState(({ ids }) => ({ ids: ids.filter((other) => other !== id) }));
 
 export const findSend = (id: string) => sendsOf(useEvents.getState()).find((send) => send.id === id);
 
@@ -34,6 +40,7 @@ async function showStored(stored: Event[], relayKey: string) {
   const filter = { kinds: [Kind.SendLaterStatus], authors: [relayKey], "#p": [me()], "#d": addresses };
   const statuses = addresses.length > 0 ? await query({ ...filter, limit: addresses.length }) : [];
   useEvents.setState((known) => statuses.reduce(withStatus, stored.reduce(withInstruction, known)));
+  useSendsLoaded.setState(true);
 }
 
 /** Keeps the list up to date, and calls onFailure for each send that fails from now on. */
@@ -60,6 +67,7 @@ export function syncScheduled(relayKey: string, onFailure: () => void) {
     },
     onGap: () => {
       stored = [];
+      useSendsLoaded.setState(false);
       useEvents.setState(noSends);
     },
   });

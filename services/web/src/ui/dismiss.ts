@@ -33,6 +33,15 @@ function ask(loss: string | undefined, close: () => void) {
           onSubmit: close,
         })
       : confirmDiscard(close);
+  // A form that was waiting for the relay closes once it is saved, and the question is then untrue.
+  const asked = question;
+  const subject = useDialogs.getState().at(-2);
+  const stop = useDialogs.subscribe((dialogs) => {
+    if (dialogs.some((dialog) => dialog === subject) && dialogs.some(({ modalId }) => modalId === asked))
+      return;
+    stop();
+    modals.close(asked);
+  });
 }
 
 export const dismiss = (id: string) => ask(unsavedIn(id), () => modals.close(id));

@@ -7,7 +7,7 @@ import { imetaTag, withAttachmentLinks } from "../../relay/media";
 import { isOnline, publish } from "../../relay/socket";
 import { useSources } from "../../state/cards";
 import { type Channel, ensureJoined } from "../../state/channels";
-import { emptyDraft, useDraft } from "../../state/drafts";
+import { type Draft, emptyDraft, useDraft } from "../../state/drafts";
 import { showScope } from "../../state/links";
 import { useMentions } from "../../state/mentions";
 import { typingTimeoutMs, useFeed } from "../../state/messages";
@@ -38,6 +38,9 @@ function kindFor({ channel, thread }: ComposerProps): number {
   if (channel.layout !== "forum") return Kind.Chat;
   return thread ? Kind.ForumComment : Kind.ForumPost;
 }
+
+const hasSameMessage = (a: Draft, b: Draft) =>
+  a.quote === b.quote && withAttachmentLinks(a.text, a.files) === withAttachmentLinks(b.text, b.files);
 
 /** Writes to a channel or a thread. It must be in the same section element as their messages. */
 export function Composer({ channel, thread }: ComposerProps) {
@@ -103,7 +106,8 @@ export function Composer({ channel, thread }: ComposerProps) {
       },
       onScheduled: () => {
         ensureJoined(channel).catch(console.warn);
-        update(() => emptyDraft);
+        // The user may have closed the dialog before the relay answered, and written more.
+        update((latest) => (hasSameMessage(latest, draft) ? emptyDraft : {}));
         setBroadcast(false);
       },
     };

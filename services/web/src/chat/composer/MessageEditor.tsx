@@ -118,7 +118,11 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
     end();
   };
 
-  const cancel = () => (draft.from && draft.text !== draft.from.text ? confirmDiscard(close) : close());
+  const cancel = () => {
+    const from = draft.from ?? { text, files };
+    const hasWork = draft.text !== from.text || uploads.busy || !draft.files.every(isIn(from.files));
+    return hasWork ? confirmDiscard(close) : close();
+  };
 
   /**
    * Puts the user's changes on top of a version that was saved elsewhere. The user then saves again,

@@ -22,6 +22,7 @@ import {
 } from "../../state/channels";
 import { tellApart } from "../../state/namesakes";
 import { byName, everybody, type Profile, useIsGuest, useUsers } from "../../state/people";
+import { mayPost } from "../../state/posting";
 import { Match, matcher, matchNames } from "../../text/match";
 import { showError } from "../../ui/actions";
 import { ChannelIcon } from "../../ui/ChannelLabel";
@@ -72,7 +73,7 @@ const personOption = ({ pubkey, name, about }: Profile): Option => ({
 });
 
 /** Returns the best places to go. isSettled is false while better ones may arrive. */
-function useOptions(query: string, { withArchived, previous }: { withArchived: boolean; previous: string }) {
+function useOptions(query: string, { toPost, previous }: { toPost: boolean; previous: string }) {
   const joined = useChannels().data ?? [];
   const users = useUsers(everybody, query);
   const isGuest = useIsGuest();
@@ -80,7 +81,7 @@ function useOptions(query: string, { withArchived, previous }: { withArchived: b
   const people = isGuest ? [] : matchNames(tellApart(users.data ?? []).sort(byName), query);
   const hasUsers = users.isCurrent || Boolean(users.error);
   const channels = useChannelMatches(query, { hasOtherMatch: !hasUsers || people.length > 0 });
-  const usable = channels.matches.filter(({ channel }) => withArchived || !channel.archived);
+  const usable = channels.matches.filter(({ channel }) => !toPost || mayPost(channel));
   const left = useChannel(query.trim() ? "" : previous);
   const ranked = left ? [withName(left), ...usable.filter(({ channel }) => channel.id !== left.id)] : usable;
   const all = [
@@ -121,7 +122,7 @@ export function Switcher({ previous = "", onChoose }: SwitcherProps) {
   const query = entered ?? text;
   // Options keep arriving, so the selection is kept by ID and not by position.
   const [selectedId, setSelectedId] = useState("");
-  const { options, isSettled } = useOptions(query, { withArchived: !onChoose, previous });
+  const { options, isSettled } = useOptions(query, { toPost: Boolean(onChoose), previous });
   const selected = Math.max(
     0,
     options.findIndex(({ id }) => id === selectedId),
