@@ -52,8 +52,10 @@ test("a message that was not sent is shown with its text and the cause", async (
 
   const page = await openAs(await newPage(), sam, "/scheduled");
   await check(page, "scheduled-failed", "The session that scheduled it was revoked.");
+  const other = await openAs(await newPage(), sam, "/scheduled");
+  await expect(message(other, "Written on the lost laptop")).toBeVisible();
   await button(message(page, "Written on the lost laptop"), "Discard").click();
-  await expect(page.getByText("No scheduled messages")).toBeVisible();
+  for (const device of [page, other]) await expect(device.getByText("No scheduled messages")).toBeVisible();
   await button(page, "Undo").click();
   await expect(message(page, "Written on the lost laptop")).toBeVisible();
 });

@@ -155,7 +155,7 @@ func (w *Web) planSubscriptions() {
 	me := []string{w.me()}
 	own := add(Filter{"kinds": []int{0, 8000, 8001, 8002, 30315}, "limit": 0},
 		Filter{"kinds": []int{30078}, "authors": me, "#d": []string{
-			"channel-mutes", "channel-sections", "channel-stars",
+			"channel-mutes", "channel-sections", "channel-stars", "dismissed-sends",
 		}},
 		Filter{"kinds": []int{44100, 44101, 20078, 20079, 30361}, "#p": me, "limit": 0},
 		Filter{"kinds": append(slices.Clone(MessageKinds), 40003), "#p": me, "mentions": true, "limit": 0},

@@ -260,7 +260,7 @@ interface VersionProps {
 function Version({ canvas, isSaving, onTick, onVersions }: VersionProps) {
   const empty = (
     <Empty icon={NotebookText} title={t("This canvas is empty")}>
-      {t("Keep the channel's notes, links and decisions here. Everyone in the channel can edit them.")}
+      {t("Keep the channel's notes, links and decisions here. Everyone who can post can edit them.")}
     </Empty>
   );
   if (!canvas) return empty;

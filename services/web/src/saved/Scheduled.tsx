@@ -8,7 +8,7 @@ import { t, tContext } from "../i18n";
 import { Section } from "../inbox/parts";
 import { Destination } from "../inbox/Unsent";
 import { now } from "../relay/events";
-import { dismiss, undoDismissal, useSends, useSendsLoaded } from "../state/scheduled";
+import { dismissed, useSends, useSendsLoaded } from "../state/scheduled";
 import type { Send } from "../state/scheduledSends";
 import { cancel, schedule } from "../state/scheduling";
 import { ActionButton } from "../ui/actions";
@@ -71,9 +71,9 @@ function Card({ send }: { send: Send }) {
       schedule(message, Math.max(message.created_at, now())),
     );
   };
-  const discard = () => {
-    dismiss(send);
-    offerUndo(t("Discarded the message on this device."), () => undoDismissal(send));
+  const discard = async () => {
+    await dismissed.set(send.id, true);
+    offerUndo(t("Discarded the message."), () => dismissed.set(send.id, false));
   };
   return (
     <article className="card">
@@ -98,9 +98,7 @@ function Card({ send }: { send: Send }) {
             <Button size="xs" variant="default" onClick={() => copy("Text", message.content)}>
               {t("Copy text")}
             </Button>
-            <Button size="xs" variant="default" onClick={discard}>
-              {t("Discard")}
-            </Button>
+            <ActionButton action={discard}>{t("Discard")}</ActionButton>
           </>
         ) : (
           <ActionButton action={cancelWithUndo}>{t("Do not send")}</ActionButton>

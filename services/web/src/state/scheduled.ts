@@ -1,12 +1,12 @@
 // The user's scheduled messages (NIP-SL). The relay keeps them, so all devices and Buzz's apps show one list.
 
 import { create } from "zustand";
-import { persist } from "zustand/middleware";
 import { type Event, Kind, tagValue } from "../relay/events";
 import { query } from "../relay/http";
 import { keepTrying } from "../relay/retry";
 import { me } from "../relay/session";
 import { subscribeForever } from "../relay/socket";
+import { channelFlag } from "./channelFlags";
 import { noSends, retryOf, type Send, sendsOf, withInstruction, withStatus } from "./scheduledSends";
 
 /** The relay keeps at most this many instructions of a user. */
@@ -17,20 +17,14 @@ const useEvents = create(() => noSends);
 /** False while the list is empty only because the relay has not answered. */
 export const useSendsLoaded = create(() => false);
 
-/** The failed sends that the user has dealt with on this device. The relay has no way to delete one. */
-const useDismissed = create(persist(() => ({ ids: [] as string[] }), { name: "dismissed-sends" }));
-
-export const dismiss = ({ id }: Send) =>
-  useDismissed.setState(({ ids }) => ({ ids: [...ids, id].slice(-maxInstructions) }));
-
-export const undoDismissal = ({ id }: Send) =>
-  useDismissed.setState(({ ids }) => ({ ids: ids.filter((other) => other !== id) }));
+/** The IDs of the failed sends that the user has discarded. The relay has no way to delete one. */
+export const dismissed = channelFlag("dismissed-sends", "dismissed");
 
 export const findSend = (id: string) => sendsOf(useEvents.getState()).find((send) => send.id === id);
 
 export function useSends(): Send[] {
-  const { ids } = useDismissed();
-  return sendsOf(useEvents()).filter(({ id }) => !ids.includes(id));
+  dismissed.useChanges();
+  return sendsOf(useEvents()).filter(({ id }) => !dismissed.get(id));
 }
 
 /** Shows the stored instructions once their statuses are known, because a failed one looks pending without. */
