@@ -16,6 +16,7 @@ import (
 // signOutEnds lists the assets that do not outlast a sign-out. A push device ends with the session that added it.
 var signOutEnds = []string{
 	"session", "approved device", "push device/session", "turn of Alice's agent", "held post of Alice's agent",
+	"scheduled message", // the ban itself stops it
 }
 
 func (l *leaver) expireBan() {
