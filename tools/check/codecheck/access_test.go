@@ -153,6 +153,7 @@ var partOfLiveUsers = map[string]string{
 	"services/ingest/internal/admin/importer/export.go":  "an export includes the request to vanish itself",
 	"services/ingest/internal/admin/moderation/event.go": "a moderator can restore a removed event",
 	"services/ingest/internal/write/events/erase.go":     "it finds rows to hide or erase",
+	"services/ingest/internal/write/events/history.go":   "readers may still show the events of a vanished author",
 	"services/ingest/internal/write/events/summary.go":   "it reads the expiry of a row of ingest.replies",
 	"services/search/internal/page/related.go":           "it reads the expiry of a row of ingest.replies",
 	"services/search/internal/timeline/scan.go":          "it reads the expiry of a row of ingest.replies",

@@ -27,7 +27,7 @@ func TestAuditActions_AreDeclared(t *testing.T) {
 			switch {
 			case err != nil:
 				return err
-			case entry.Name() == "node_modules":
+			case entry.Name() == "node_modules", strings.HasSuffix(name, "importer/buzz"): // that names Buzz's columns
 				return fs.SkipDir
 			case !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go"):
 				return nil

@@ -157,6 +157,9 @@ var forgeryExemptions = map[string]map[string]int{
 		"services/apiary/internal/importer/slack/files.go": 1,
 		"services/apiary/internal/importer/slack/items.go": 2,
 	},
+	"it checks a signature that it has just made, against hardware faults": {
+		"pkg/nostr/secret.go": 2,
+	},
 	"it only prints the result of package auditlog": {
 		"services/apiary/internal/cli/member/audit.go": 1,
 	},

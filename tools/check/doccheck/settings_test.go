@@ -27,7 +27,8 @@ func TestSettings_CitedFlagsExist(t *testing.T) {
 	t.Parallel()
 	values := defaults(t)
 	const alertmanagerFlags = "config.file storage.path web.listen-address cluster.listen-address alertmanager.url"
-	const commandFlags = " archive.s3.bucket archive.s3.endpoint to.data to.media.s3.bucket buzz.open buzz.ignore"
+	const commandFlags = " archive.s3.bucket archive.s3.endpoint to.data to.media.s3.bucket " +
+		"buzz.open buzz.ignore buzz.waive"
 	for flag := range strings.FieldsSeq(alertmanagerFlags + commandFlags) {
 		values[flag] = ""
 	}
