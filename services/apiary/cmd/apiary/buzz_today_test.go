@@ -169,7 +169,7 @@ func TestImportBuzz_SendsScheduledMessagesAfterTheFinalRun(t *testing.T) {
 	require.Len(t, b.query("bob", 30360, ""), 1)
 	require.Empty(t, b.query("carol", 30360, ""))
 
-	b.sql(`UPDATE scheduled_sends SET state = 'author_cancelled'`) //nolint:misspell // Buzz spells it so
+	b.sql(`UPDATE scheduled_sends SET state = 'author_cancelled'`)
 	b.move("--final")
 	require.Empty(t, b.query("bob", 30360, ""))
 }
