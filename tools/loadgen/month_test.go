@@ -83,7 +83,8 @@ func TestPrepare_SpreadsTheCorpusOverItsDays(t *testing.T) {
 		old, err := relay.Query(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}, Until: &halfway})
 		require.NoError(t, err)
 		require.InDelta(t, 50, len(old), 1)
-		hits, err := relay.Query(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}, Until: &halfway, Search: prose.Hot[0]})
+		search := nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}, Until: &halfway, Search: prose.Hot[0]}
+		hits, err := relay.Query(ctx, search)
 		require.Greater(t, len(hits), 20)
 		return err
 	}))

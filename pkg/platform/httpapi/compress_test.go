@@ -20,8 +20,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/platform/httpapi"
 )
 
-func serveEncoded(m *httpapi.Mux, route *api.Route, body, accepted string) *httptest.ResponseRecorder {
-	ctx := httpapi.WithCaller(context.Background(), member)
+func serveEncoded(t *testing.T, m *httpapi.Mux, route *api.Route, body, accepted string) *httptest.ResponseRecorder {
+	t.Helper()
+	ctx := httpapi.WithCaller(t.Context(), member)
 	r := httptest.NewRequestWithContext(ctx, route.Method(), route.Path(), strings.NewReader(body))
 	r.Header.Set("Accept-Encoding", accepted)
 	w := httptest.NewRecorder()
@@ -37,12 +38,12 @@ func TestMux_CompressesAPageIfTheClientAccepts(t *testing.T) {
 		return api.HistoryPage{Messages: []api.RawEvent{api.RawEvent(message)}}, nil
 	})
 	const large = `{"channel":"lobby","limit":200}`
-	plain := serveEncoded(m, api.GetHistory.Route, large, "").Body.String()
+	plain := serveEncoded(t, m, api.GetHistory.Route, large, "").Body.String()
 	require.Contains(t, plain, "buzz")
 	for accepted, compressed := range map[string]bool{
 		"gzip": true, "br, GZIP;q=0.5, zstd": true, "": false, "br": false, "gzip; q=0": false, "gzip;x": false,
 	} {
-		w := serveEncoded(m, api.GetHistory.Route, large, accepted)
+		w := serveEncoded(t, m, api.GetHistory.Route, large, accepted)
 		require.Equal(t, "Accept-Encoding", w.Header().Get("Vary"))
 		require.Equal(t, strconv.Itoa(w.Body.Len()), w.Header().Get("Content-Length"))
 		require.Equal(t, compressed, w.Header().Get("Content-Encoding") == "gzip", accepted)
@@ -57,7 +58,7 @@ func TestMux_CompressesAPageIfTheClientAccepts(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, plain, string(decoded), accepted)
 	}
-	small := serveEncoded(m, api.GetHistory.Route, `{"channel":"lobby","limit":1}`, "gzip")
+	small := serveEncoded(t, m, api.GetHistory.Route, `{"channel":"lobby","limit":1}`, "gzip")
 	require.Empty(t, small.Header().Get("Content-Encoding"))
 }
 
@@ -68,7 +69,7 @@ func TestMux_NeverCompressesACredential(t *testing.T) {
 	m.Handle(api.ListTokens, func(context.Context, httpapi.Caller, api.TokenQuery) (api.TokenList, error) {
 		return api.TokenList{Tokens: []api.Token{{Secret: secret}}}, nil
 	})
-	w := serveEncoded(m, api.ListTokens.Route, "", "gzip")
+	w := serveEncoded(t, m, api.ListTokens.Route, "", "gzip")
 	require.Equal(t, http.StatusOK, w.Code)
 	require.Contains(t, w.Body.String(), secret)
 }

@@ -3,11 +3,9 @@ package protocol
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/platform/fault"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -139,7 +137,7 @@ func (s *Socket) serveReq(ctx context.Context, sub *subscription, p *commonv1.Pr
 		return err
 	}
 	if plan.WantsStatus() && !sub.resumed() {
-		if err := sub.sendStatus(result.Status); err != nil {
+		if err := sub.sendStatus(result); err != nil {
 			return err
 		}
 	}
@@ -160,9 +158,9 @@ func (s *Socket) serveReq(ctx context.Context, sub *subscription, p *commonv1.Pr
 	}
 }
 
-// sendStatus sends a STATUS frame. A nil status stands for a channel that is missing or hidden.
-func (sub *subscription) sendStatus(status *api.ChannelStatus) error {
-	body, err := json.Marshal(status)
+// sendStatus sends a STATUS frame.
+func (sub *subscription) sendStatus(result query.Result) error {
+	body, err := result.EncodeStatus()
 	if err != nil {
 		return fmt.Errorf("encode channel status: %w", err)
 	}

@@ -2,6 +2,7 @@ package query
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -127,3 +128,6 @@ func idsOf(list [][]byte) []nostr.ID {
 	}
 	return ids
 }
+
+// EncodeStatus returns r.Status as JSON. That is null for a channel that is missing or hidden.
+func (r Result) EncodeStatus() ([]byte, error) { return json.Marshal(r.Status) }

@@ -15,14 +15,15 @@ func TestWork_HasWhatPeopleSearchFor(t *testing.T) {
 	for range 500 {
 		text.WriteString(w.Work(500) + " ")
 	}
+	has := func(words string) bool { return strings.Contains(text.String(), words) } // a failure would print all text
 	for _, query := range slices.Concat(Hot, Medium, Pairs) {
-		require.True(t, strings.Contains(text.String(), " "+query+" "), query)
+		require.True(t, has(" "+query+" "), query)
 	}
 	for range 100 {
 		query := EntityQuery(w.Rand)
-		require.True(t, strings.Contains(text.String(), query), query)
+		require.True(t, has(query), query)
 	}
 	for _, word := range Absent {
-		require.False(t, strings.Contains(text.String(), word), word)
+		require.False(t, has(word), word)
 	}
 }
