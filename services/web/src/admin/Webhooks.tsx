@@ -57,7 +57,15 @@ async function loadAll(after?: string): Promise<Webhook[]> {
 export function BotWebhooks({ bot }: { bot: string }) {
   const { data = [] } = useSWR(["GET /api/webhooks", "all"], () => loadAll());
   const own = data.filter(({ creator }) => creator === bot);
-  return own.length > 0 && <WebhookTable webhooks={own} />;
+  if (own.length === 0) return null;
+  return (
+    <>
+      <Text size="sm" c="dimmed">
+        {t("Webhooks")}
+      </Text>
+      <WebhookTable webhooks={own} />
+    </>
+  );
 }
 
 /** A hidden webhook has no name, so it goes by the ID that notices and the offboarding preview show. */

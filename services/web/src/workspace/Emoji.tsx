@@ -84,7 +84,7 @@ function confirmRemove({ name, code, hash, author }: CustomEmoji) {
 }
 
 /** The community's custom emoji. */
-export function Emoji() {
+export default function Emoji() {
   const result = useCustomEmoji();
   const moderates = isManager(useMyRole());
   const add = (

@@ -25,6 +25,7 @@ import { useRoute } from "wouter";
 import { navigate } from "wouter/use-hash-location";
 import { t, tContext } from "../../i18n";
 import { openChannelLevel } from "../../notifications/channelLevel";
+import { script } from "../../relay/scripts";
 import { stars } from "../../state/channelFlags";
 import { type Channel, channelPath, useChannelRole } from "../../state/channels";
 import { hideConversation, unhideConversation, useHidden } from "../../state/hidden";
@@ -32,7 +33,6 @@ import { hasOtherOwner, useMembers } from "../../state/members";
 import { setLevel, unmutedLevel, useMuted } from "../../state/mute";
 import { isManager, useIsGuest } from "../../state/people";
 import { IconButton, openDialog, showError, showSuccess } from "../../ui/actions";
-import { ChannelGroups } from "../members/ChannelGroups";
 import { openChannelMembers } from "../members/ChannelMembers";
 import {
   confirmArchive,
@@ -43,7 +43,21 @@ import {
   setArchived,
 } from "../members/channelDialogs";
 import { openPins } from "./PinnedList";
-import { Webhooks } from "./Webhooks";
+
+const loadGroups = script(() => import("../members/ChannelGroups"), "ChannelGroups");
+const loadWebhooks = script(() => import("./Webhooks"), "Webhooks");
+
+const openGroups = (channel: Channel) =>
+  loadGroups().then(
+    ({ ChannelGroups }) => openDialog(t("Linked groups"), <ChannelGroups channel={channel} />),
+    showError,
+  );
+
+const openWebhooks = (channel: Channel) =>
+  loadWebhooks().then(
+    ({ Webhooks }) => openDialog(t("Incoming webhooks"), <Webhooks channel={channel} />),
+    showError,
+  );
 
 function HideItem({ channel }: { channel: Channel }) {
   const isHidden = useHidden((ids) => ids.includes(channel.id));
@@ -128,18 +142,12 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
           </Menu.Item>
         )}
         {channel.type !== "direct" && manages && !isGuest && (
-          <Menu.Item
-            leftSection={<UsersRound />}
-            onClick={() => openDialog(t("Linked groups"), <ChannelGroups channel={channel} />)}
-          >
+          <Menu.Item leftSection={<UsersRound />} onClick={() => openGroups(channel)}>
             {t("Linked groups")}
           </Menu.Item>
         )}
         {channel.type !== "direct" && seesWebhooks && (
-          <Menu.Item
-            leftSection={<Webhook />}
-            onClick={() => openDialog(t("Incoming webhooks"), <Webhooks channel={channel} />)}
-          >
+          <Menu.Item leftSection={<Webhook />} onClick={() => openWebhooks(channel)}>
             {t("Incoming webhooks")}
           </Menu.Item>
         )}
