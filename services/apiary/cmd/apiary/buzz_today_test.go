@@ -187,6 +187,9 @@ func TestImportBuzz_TakesRepositoriesFromTheDatabase(t *testing.T) {
 	for name, announcedIn := range map[string]string{"tools": "secret", "moved": "lobby"} {
 		issue := b.store("", b.event("bob", 1621, "about "+name, "a 30617:"+hexKey("alice")+":"+name))
 		b.store("", b.event("bob", 1632, "closes "+name, eTag(issue)))
+		for _, origin := range []string{"secret", "lobby"} {
+			b.store("", b.event("bob", 1618, "from "+origin, "a 30617:"+hexKey("alice")+":"+name, "h "+uid(origin)))
+		}
 		b.store("", b.event("source", 30618, "state of "+name, "d "+name))
 		b.store("", b.event("alice", 30617, name, "d "+name, "buzz-channel "+uid(announcedIn))) // newer than its issue
 	}
@@ -198,7 +201,7 @@ func TestImportBuzz_TakesRepositoriesFromTheDatabase(t *testing.T) {
 
 	_, _, refs := b.reads("bob")
 	require.Contains(t, refs, commit+" refs/heads/trunk")
-	for _, k := range []nostr.Kind{1621, 1632, 30617, 30618} {
+	for _, k := range []nostr.Kind{1618, 1621, 1632, 30617, 30618} {
 		require.Len(t, b.query("bob", k, ""), 1, k)
 		require.Empty(t, b.query("carol", k, ""), k)
 	}

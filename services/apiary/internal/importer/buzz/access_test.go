@@ -109,6 +109,7 @@ func TestInspect_StopsAtRulesThatItCannotKeep(t *testing.T) {
 		{change: `UPDATE channels SET admin_adds = true, visibility = 'private'`, want: "--buzz.waive admin_adds"},
 		{change: announce + `UPDATE channels SET admin_adds = true`, want: `access to the channels "ops"`},
 		{change: announce + `UPDATE channel_members SET role = 'member'`, want: "--buzz.waive git_announcer"},
+		{change: announce + `DELETE FROM channel_members`, want: "can force-push to their own"},
 		{change: announce + `CALL govern('floor', '[{}]')`, want: "--buzz.waive git_rules"},
 		{change: `DELETE FROM events`, want: "nothing to import"},
 		{change: `CREATE TABLE blocks AS SELECT key('ann') AS pubkey`, want: "restrict access: blocks;"},
@@ -255,6 +256,30 @@ CALL post('ann', 7, 'ops', jsonb_build_array(jsonb_build_array('e', hex('gone'))
 			require.Contains(t, string(report), tt[1])
 			require.NotRegexp(t, "secret|state", events.String())
 		})
+	}
+}
+
+func TestHidesRepository_DistrustsAnHTag(t *testing.T) {
+	t.Parallel()
+	s := state{
+		repositories: map[string]*repository{"site": {home: "lobby"}, "keys": {home: "vault"}, "gone": {}},
+		private:      map[string]bool{"vault": true},
+	}
+	about := func(name string) nostr.Tag { return nostr.Tag{"a", s.repositories[name].address(name)} }
+	parent := nostr.Tag{"e", nostr.ID{1}.String()}
+	for name, tt := range map[string]struct {
+		tags   nostr.Tags
+		hidden bool
+	}{
+		"private, without the tag":  {nostr.Tags{about("keys"), parent}, false},
+		"private, in its channel":   {nostr.Tags{about("keys"), parent, {"h", "vault"}}, false},
+		"private, elsewhere":        {nostr.Tags{about("keys"), {"h", "lobby"}}, true},
+		"open, elsewhere":           {nostr.Tags{about("site"), {"h", "vault"}}, false},
+		"open and private":          {nostr.Tags{about("site"), about("keys"), {"h", "lobby"}}, true},
+		"deleted":                   {nostr.Tags{about("gone"), {"h", "lobby"}}, true},
+		"only a parent and the tag": {nostr.Tags{parent, {"h", "lobby"}}, true},
+	} {
+		require.Equal(t, tt.hidden, s.hidesRepository(&nostr.Event{Kind: nostr.KindGitPullRequest, Tags: tt.tags}), name)
 	}
 }
 

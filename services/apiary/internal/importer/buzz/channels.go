@@ -117,6 +117,7 @@ func (im *copier) addChannel(ch channelRow, all []membership) {
 		return
 	}
 	s.channels[ch.id] = ""
+	s.private[ch.id] = ch.private || direct
 	metadata := &nostr.Event{Kind: nostr.KindChannelMetadata, PubKey: im.keys[0], Tags: ch.tags()}
 	r := &record{Type: channelRecord, Channel: ch.id, Events: [][]byte{metadata.AppendJSON(nil)}}
 	if direct {

@@ -20,7 +20,8 @@ type repository struct {
 	channel, manifest string
 	// announcement is its owner's current one, or nil.
 	announcement *nostr.Event
-	imported     bool
+	// home is its channel here, or "" if it is not imported.
+	home string
 }
 
 // address returns the value of the a tags that refer to the repository with the given name.
@@ -73,7 +74,7 @@ func (im *copier) addRepository(name string, repo *repository) {
 		s.skip("repositories", name, "it was deleted or has no imported channel, so nobody can fetch it")
 		return
 	}
-	repo.imported = true
+	repo.home = h
 	events := [][]byte{repo.announcement.AppendJSON(nil)}
 	s.add(&record{Type: repositoryRecord, Id: name, User: repo.owner[:], Events: events})
 	if channelName, ok := s.adminAdds[h]; ok { // a guest can fetch
@@ -83,7 +84,9 @@ func (im *copier) addRepository(name string, repo *repository) {
 		return
 	}
 	for _, key := range []nostr.PubKey{repo.owner, s.agentOwners[repo.owner]} {
-		if role := s.seats[seat{h, key}]; role == "member" || role == "bot" {
+		role := s.seats[seat{h, key}]
+		canJoin := role == "" && key != (nostr.PubKey{}) && !s.private[h] && s.admits(key, im.open)
+		if role == "member" || role == "bot" || canJoin {
 			s.cannotEnforce(gitAnnouncer, strconv.Quote(name))
 		}
 	}
@@ -105,7 +108,8 @@ WHERE content->'body'->'rules' <> '[]'`, []any{&documents}, func() error { retur
 		return err
 	}
 	for name, repo := range s.repositories {
-		if repo.imported && (slices.Contains(documents, "floor") || slices.Contains(documents, "rules:"+repo.address(name))) {
+		governed := slices.Contains(documents, "floor") || slices.Contains(documents, "rules:"+repo.address(name))
+		if governed && repo.home != "" {
 			s.cannotEnforce(gitRules, strconv.Quote(name))
 		}
 	}
@@ -125,13 +129,21 @@ func (s *state) hidesRepository(ev *nostr.Event) bool {
 	case !kind.IsGit(ev.Kind):
 		return false
 	}
+	// Here an h tag chooses the channel. Buzz ignores it, and follows the repositories and the event's ancestors.
+	h, tagged := ev.Channel()
+	leavesAncestors := tagged && ev.Tags.Count("e")+ev.Tags.Count("E")+ev.Tags.Count("q") > 0
 	for tag := range ev.Tags.All("a") {
 		name := tag.Value()[strings.LastIndex(tag.Value(), ":")+1:]
 		repo := s.repositories[name]
-		if repo != nil && strings.EqualFold(tag.Value(), repo.address(name)) && repo.announcement != nil &&
-			s.hidesRepository(repo.announcement) {
+		switch {
+		case repo == nil || !strings.EqualFold(tag.Value(), repo.address(name)):
+		case repo.announcement != nil && s.hidesRepository(repo.announcement):
+			return true
+		case repo.home == h:
+			leavesAncestors = false
+		case tagged && (repo.home == "" || s.private[repo.home]):
 			return true
 		}
 	}
-	return false
+	return leavesAncestors
 }

@@ -29,6 +29,8 @@ type state struct {
 	agentOwners map[nostr.PubKey]nostr.PubKey
 	// channels holds the reason for leaving each channel out, or "" if it is imported.
 	channels map[string]string
+	// private holds the IDs of the imported channels that only their members can read here.
+	private map[string]bool
 	// workflows holds the IDs of the events that define a workflow.
 	workflows map[nostr.ID]bool
 
@@ -89,6 +91,7 @@ func (im *copier) readState(ctx context.Context) error {
 	s.scheduled = map[nostr.ID]*record{}
 	s.agentOwners = map[nostr.PubKey]nostr.PubKey{}
 	s.channels = map[string]string{}
+	s.private = map[string]bool{}
 	s.workflows = map[nostr.ID]bool{}
 	if s.icon != "" {
 		s.add(&record{Type: iconRecord, Text: s.icon})
