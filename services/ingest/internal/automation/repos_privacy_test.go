@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/model/origin"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/chat/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/write/policy"
 )
@@ -174,6 +175,25 @@ func TestUpgrade_MovesStoredEventsToTheirRepositorysChannel(t *testing.T) {
 	f.requireIn("", unrelated)
 	require.Equal(t, 3, f.Count(`SELECT count(*) FROM search.documents d JOIN ingest.events e USING (community_id, seq)
 		WHERE d.channel_id IS NOT DISTINCT FROM e.channel_id`))
+}
+
+func TestUpgrade_MovesImportedStateToItsRepositorysChannel(t *testing.T) {
+	t.Parallel()
+	f, _ := newVault(t)
+	state := func(signer, name string) *policy.ValidatedEvent {
+		return f.publish(signer, nostr.KindGitState, nostrtest.Tag("d", name))
+	}
+	keys := state("carol", "keys")
+	site := state("carol", "site")
+	namesake := state("alice", "keys")
+	f.requireIn("", keys, site, namesake)
+	f.Exec(`UPDATE ingest.channels SET created_by = $2 WHERE community_id = $1 AND h = 'vault'`,
+		channel.Origin(nostrtest.PubKey("carol")))
+
+	f.Exec(`SELECT public.convert_00870($1)`)
+	f.requireIn("vault", keys)
+	f.requireIn("alice", site)
+	f.requireIn("", namesake)
 }
 
 func TestCreate_RefusesADeletedName(t *testing.T) {
