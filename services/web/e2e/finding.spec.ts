@@ -4,6 +4,7 @@ import type { Client } from "../demo/client";
 import { type Event, Kind, now } from "../src/relay/events";
 import { check } from "./check";
 import {
+  abandonDialog,
   button,
   chooseFromMenu,
   composer,
@@ -113,7 +114,7 @@ test("with 150 ms of latency and a cold cache, typing at once after a shortcut l
     await typeAfter("Enter", "ortiz b");
     await expect(field(page, "People")).toHaveValue("ortiz b");
     await expect(options(page)).toHaveText(["Ben Ortiz"]);
-    await button(page.getByRole("dialog"), "Close").click();
+    await abandonDialog(page);
     await page.getByTitle("Account").click();
     await page.getByRole("menuitem", { name: "Set a status" }).focus();
     await typeAfter("Enter", "At lunch");

@@ -14,6 +14,8 @@ export function anchorToPointer(list: HTMLElement) {
   let anchor: { element: Element; offset: number; scrollTop: number } | undefined;
   /** The blank space above the list, in pixels. It stands in for a negative scroll position. */
   let gap = 0;
+  /** Whether a card has been drawn, at which a finger may be aiming. */
+  let hasDrawnCard = false;
 
   const offsetOf = (element: Element) => element.getBoundingClientRect().top + scroller.scrollTop;
 
@@ -27,9 +29,12 @@ export function anchorToPointer(list: HTMLElement) {
     scroller.scrollTop = top;
   };
 
-  /** Without a pointer, a list that is not scrolled stays at its top, also when a banner appears above it. */
+  /**
+   * Without a pointer, a list that is not scrolled keeps its own place, which a banner above it would change.
+   * A banner that comes with the first cards leaves the list at its top.
+   */
   const chooseAnchor = () => {
-    if (pointerY === undefined && scroller.scrollTop === 0) return undefined;
+    if (pointerY === undefined && scroller.scrollTop === 0) return hasDrawnCard ? list : undefined;
     const y = pointerY ?? scroller.getBoundingClientRect().top;
     return [...list.querySelectorAll(anchors)].find((each) => each.getBoundingClientRect().bottom > y);
   };
@@ -71,7 +76,10 @@ export function anchorToPointer(list: HTMLElement) {
   // A click can arrive between a change and the next frame, which is when sizes are reported.
   const changes = new MutationObserver(update);
   changes.observe(list, { subtree: true, childList: true, characterData: true });
-  const sizes = new ResizeObserver(update);
+  const sizes = new ResizeObserver(() => {
+    hasDrawnCard = Boolean(list.querySelector("article"));
+    update();
+  });
   sizes.observe(list);
   sizes.observe(scroller);
   return () => {
