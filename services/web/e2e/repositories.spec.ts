@@ -44,7 +44,7 @@ test("a member creates a repository, pushes to it and reads it @tour", async ({ 
   await check(page, "repository-file", "func backoff");
   await link(page, "History").click();
   await expect(page.getByRole("list", { name: "Commits" }).getByRole("link")).toHaveText([/Retry failed/]);
-  await link(page, "Commits").click();
+  await page.getByRole("link", { name: "Commits", exact: true }).click();
   await check(page, "repository-commits", "Start the checkout service");
 
   await link(page, "Compare").click();
