@@ -210,7 +210,6 @@ test("an edit of a workflow that an admin has taken over is kept for copying", a
   const page = await openAs(await newPage(), ben, `/workflows/${d}/edit`);
   await append(page, "# mine");
   await owner.publish(Kind.Workflow, { d, h, "expected-revision": version }, source);
-  await button(page, "Save workflow").click();
   await check(page, "workflow-taken-over", "can no longer be saved here");
   await expect(page.locator("pre")).toContainText("# mine");
 });

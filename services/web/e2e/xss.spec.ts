@@ -103,7 +103,7 @@ test("payloads in user-controlled fields are inert even without the CSP", async 
     workflows: "a.card",
     people: ".listing",
     "admin/audit": "table",
-    [`workflows/${d}/runs`]: ".markdown",
+    [`workflows/${d}/runs`]: ".steps .unformatted",
     "admin/storage": "table",
     "admin/moderation": ".markdown",
   })) {

@@ -12,7 +12,7 @@ import { publish } from "../relay/socket";
 import { ensureJoined, useAllChannels, useChannel, useManages } from "../state/channels";
 import { isManager, useProfile } from "../state/people";
 import { mayPost } from "../state/posting";
-import { merge } from "../text/merge";
+import { cleanText, merge } from "../text/merge";
 import { Form, openForm } from "../ui/actions";
 import { askAboutConflicts } from "../ui/conflicts";
 import { describeError } from "../ui/format";
@@ -127,7 +127,8 @@ function DefinitionForm({ workflow, original }: { workflow?: Workflow; original?
   /** The result runs with its owner's permissions, so the user reads it before it is saved. */
   const mergeWith = (theirs: string) => {
     const parts = merge(source, base, theirs);
-    if (parts.every((part) => typeof part === "string")) load(parts.join(""), theirs);
+    const merged = cleanText(parts);
+    if (merged !== undefined) load(merged, theirs);
     else askAboutConflicts(parts, t("Continue editing"), (text) => load(text, theirs));
   };
   const save = async () => {
