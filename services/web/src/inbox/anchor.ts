@@ -16,6 +16,7 @@ export function anchorToPointer(list: HTMLElement) {
   let gap = 0;
   /** Whether a card has been drawn, at which a finger may be aiming. */
   let hasDrawnCard = false;
+  let width = scroller.clientWidth;
 
   const offsetOf = (element: Element) => element.getBoundingClientRect().top + scroller.scrollTop;
 
@@ -41,6 +42,9 @@ export function anchorToPointer(list: HTMLElement) {
 
   /** Cancels the anchor's movement since the last call, and chooses the next anchor. */
   const update = () => {
+    // Turning a phone moves everything anyway, and must not scroll a list away from its top.
+    if (anchor?.element === list && scroller.clientWidth !== width) anchor = undefined;
+    width = scroller.clientWidth;
     const isVisible = !document.hidden && scroller.clientHeight > 0;
     const shift = isVisible && anchor?.element.isConnected ? offsetOf(anchor.element) - anchor.offset : 0;
     if (anchor && Math.abs(shift) >= 1) scrollTo(anchor.scrollTop + shift);
