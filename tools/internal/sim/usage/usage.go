@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
 
 	"github.com/apiary-relay/apiary/tools/internal/sim/report"
 )
@@ -107,7 +108,14 @@ func TreeCPU(ctx context.Context, pid int) (sum time.Duration, _ error) {
 
 // cpuTime includes the children that have exited, such as autovacuum workers.
 func cpuTime(stat procfs.ProcStat) time.Duration {
-	return time.Duration(stat.UTime+stat.STime)*tick + time.Duration(stat.CUTime+stat.CSTime)*tick
+	own := time.Duration(stat.UTime+stat.STime) * tick
+	// The process's CPU clock is not rounded to ticks, an error that adds up over Postgres's many processes.
+	// This is the ID that clock_getcpuclockid(3) returns.
+	var clock unix.Timespec
+	if unix.ClockGettime(int32(^stat.PID<<3|2), &clock) == nil {
+		own = time.Duration(clock.Nano())
+	}
+	return own + time.Duration(stat.CUTime+stat.CSTime)*tick
 }
 
 // proportionalMiB returns a process's share of memory, or 0 if the process has exited.
