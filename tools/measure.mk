@@ -49,6 +49,9 @@ bench/cost: servers bin/bench #: What a person online costs (BASE is a commit, o
 bench/features: bin/apiary bin/bench #: Git, workflows, groups, files, bulk work and the CLI, each beside a baseline (needs Linux and pg_restore; ONLY, ARGS=-reduced)
 	@bin/bench features -only '$(ONLY)' $(ARGS)
 
+bench/mattermost: bin/apiary bin/bench #: A person's day beside a running Mattermost (ARGS='-url URL -pid PID -database URL')
+	@bin/bench mattermost $(ARGS)
+
 bench/scaleout: servers bin/bench #: One company on 1, 2 and 4 replicas of every service
 	@bin/bench scaleout $(ARGS)
 

@@ -1,12 +1,13 @@
 // Command bench benchmarks real Apiary processes over real sockets, with durable commits.
 //
-//	bench compare  the cost of writes and queries, compared with another commit and other relays
-//	bench company  what everyday operations cost with 100 members and with 10,000
-//	bench history  what everyday reads cost in a company's first month and in its third year
-//	bench cost     what a person who is online costs, alone or compared with another commit
-//	bench features how long Git, workflows, groups, files, bulk work and the CLI take, each beside a baseline
-//	bench scaleout how 1, 2 and 4 replicas of every service divide the work of one company
-//	bench spread   the highest delivery rate on 1, 2 and 4 fanout replicas under a CPU quota
+//	bench compare    the cost of writes and queries, compared with another commit and other relays
+//	bench company    what everyday operations cost with 100 members and with 10,000
+//	bench history    what everyday reads cost in a company's first month and in its third year
+//	bench cost       what a person who is online costs, alone or compared with another commit
+//	bench features   how long Git, workflows, groups, files, bulk work and the CLI take, each beside a baseline
+//	bench mattermost what a person's day costs, compared with a running Mattermost
+//	bench scaleout   how 1, 2 and 4 replicas of every service divide the work of one company
+//	bench spread     the highest delivery rate on 1, 2 and 4 fanout replicas under a CPU quota
 //
 // Each prints a table and then a final line with "RESULT" and the measurements as JSON.
 //
@@ -24,13 +25,14 @@ import (
 	"github.com/apiary-relay/apiary/tools/bench/internal/company"
 	"github.com/apiary-relay/apiary/tools/bench/internal/compare"
 	"github.com/apiary-relay/apiary/tools/bench/internal/features"
+	"github.com/apiary-relay/apiary/tools/bench/internal/mattermost"
 	"github.com/apiary-relay/apiary/tools/bench/internal/online"
 	"github.com/apiary-relay/apiary/tools/bench/internal/spread"
 	"github.com/apiary-relay/apiary/tools/internal/cli"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-const synopsis = "usage: bench compare|company|history|cost|features|scaleout|spread [flags]"
+const synopsis = "usage: bench compare|company|history|cost|features|mattermost|scaleout|spread [flags]"
 
 func main() { cli.Main("bench", command) }
 
@@ -55,6 +57,8 @@ func command(ctx context.Context, args []string, out, _ io.Writer) error {
 		return online.RunCost(ctx, args, out)
 	case "features":
 		return features.Run(ctx, args, out)
+	case "mattermost":
+		return mattermost.Run(ctx, args, out)
 	case "scaleout":
 		return online.RunScaleout(ctx, args, out)
 	case "spread":
