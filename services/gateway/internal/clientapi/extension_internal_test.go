@@ -11,6 +11,7 @@ import (
 // Each extension is another way to read events, so the end-to-end access tests must cover it.
 func TestExtensions_AreCoveredByAccessTests(t *testing.T) {
 	source := string(repo.ReadFile(t, "tools/e2e/access_kinds_test.go")) +
+		string(repo.ReadFile(t, "tools/e2e/access_modes_test.go")) +
 		string(repo.ReadFile(t, "tools/e2e/access_lookups_test.go"))
 	for _, name := range extensions {
 		if _, ok := aliases[name]; !ok {
