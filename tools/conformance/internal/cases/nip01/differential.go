@@ -183,8 +183,8 @@ func (d *dataset) publish(t *suite.T, u *suite.User, events []*nostr.Event) {
 func (d *dataset) delete(t *suite.T, n int) {
 	for range n {
 		target := pick(d, d.published...)
-		for target.Kind.IsRegular() && !slices.Contains(d.store.Visible(), target) {
-			target = pick(d, d.published...) // relays disagree on storing a request whose target is gone
+		for !slices.Contains(d.store.Visible(), target) {
+			target = pick(d, d.published...) // relays disagree on serving a request whose target is gone
 		}
 		u := d.users[slices.IndexFunc(d.users, func(u *suite.User) bool { return u.Pub == target.PubKey })]
 		ref := nostr.Tag{"e", target.ID.String()}
